@@ -1,1 +1,10 @@
-"""Throughput and latency of Hyperledger Fabric channels. Start with ``capacity`` or ``pipeline``."""
+"""Throughput and latency of Hyperledger Fabric channels.
+
+Start with ``channel`` for the data model. ``capacity`` gives each stage's limit in closed form, ``pipeline`` simulates
+the transactions, and ``caliper_fit`` calibrates peer costs from a Caliper report.
+
+A *command* is one application write. It waits in an outbox until a submitter sends it as a transaction. The *event
+peer* is the peer that clients use as their gateway and from which they learn of commits. The *projector* copies
+committed transactions into the application's database. A *route* is a named network path, such as ``deliver/PEER``.
+``Windows`` are arrays of (start, end) times during which something is available.
+"""

@@ -1,4 +1,8 @@
-"""The channels of a model in one run: when the parts of each worked, as the dependency graph has it."""
+"""Build a Channel from a simulated run: when each of its components was available, by the dependency graph.
+
+Without its outbox database, no command is written, so nothing piles up. Without chaincode, endorsers or an orderer
+quorum, the outbox grows.
+"""
 
 from dataclasses import replace
 
@@ -21,27 +25,30 @@ from gxsim.util.kernels.uptime import ALWAYS, Windows, both, either, windows_of
 
 
 def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s: NDArray) -> Channel:
-    """A channel of a model in one run; *delays_s* is (nodes, nodes), one way.
+    """Build the Channel for *ledger* from the orderers' leader *history* and the *health* of a run.
 
-    A name left out stands for something outside the cluster, which always works.
+    *delays_s* holds the one-way delays between nodes, with shape (nodes, nodes). A component that the ledger does not
+    name is assumed to be outside the cluster and always available.
     """
     timeline = health.timeline
     pods = {peer: _pods([service_vertex(peer)], health) for peer in ledger.peers}
     pods[SUBMITTER] = _pods(health.graph.workloads_named(ledger.submitter), health)
     pods[PROJECTOR] = _pods(health.graph.workloads_named(ledger.projector), health)
     inside = {party: mask for party, mask in pods.items() if mask.any()}
-    found = network_delays(ledger, history, inside, timeline, delays_s)
+    network = network_delays(ledger, history, inside, timeline, delays_s)
     allowed = allowed_ways(ledger, health)
-    for name in ledger.endorsers if health.partitions else ():  # the graph has which peers reach their chaincode
+    for name in ledger.endorsers if health.partitions else ():  # the graph knows which peers can reach their chaincode
         endorses = health.works(Vertex(ORGANISATION, ledger.name, name))
         allowed[f"endorse/{name}"] = both(allowed.get(f"endorse/{name}", ALWAYS), endorses)
 
-    def if_allowed(way: str, windows: Windows) -> Windows:
-        return both(windows, allowed[way]) if way in allowed else windows
+    def if_allowed(route: str, windows: Windows) -> Windows:
+        return both(windows, allowed[route]) if route in allowed else windows
 
     databases = {peer: _takes_writes(ledger.state_databases.get(peer, ""), health) for peer in ledger.peers}
     resources = resource_histories(health.model, timeline, ledger, delays_s)
-    has_couchdb = ledger.state_databases or any(has.uses_couchdb for own in resources.values() for _, has in own)
+    has_couchdb = ledger.state_databases or any(
+        peer_resources.uses_couchdb for peer_history in resources.values() for _, peer_resources in peer_history
+    )
     return Channel(
         ledger=replace(ledger, state_database=ledger.state_database or (COUCHDB if has_couchdb else GOLEVELDB)),
         leader_terms=leader_terms_of(history),
@@ -55,30 +62,31 @@ def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s:
         },
         vanished_s={peer: _vanished_s(pods[peer], timeline) for peer in ledger.peers},
         projector=if_allowed("event", _workload_works(ledger.projector, health)),
-        delays=found.delays,
-        open={way: if_allowed(way, windows) for way, windows in found.open.items()},
+        delays=network.delays,
+        open={route: if_allowed(route, windows) for route, windows in network.open.items()},
         resources=resources,
         sent_to_old_leader=sent_to_old_leader(history, pods[SUBMITTER], timeline),
     )
 
 
 def paths_of(ledger: Ledger, health: Health) -> list[tuple[float, Windows]]:
-    """The share of each path that writes the commands of *ledger*, and when it works."""
+    """Return the traffic share and availability windows of each request path that writes the commands of *ledger*."""
     return [(path.share, health.works(Vertex(PATH, "", path.name))) for path in writing_paths(health.model, ledger)]
 
 
 def _pods(vertices: list[Vertex], health: Health) -> NDArray:
-    """(pods,) True for those that Services or workloads have had."""
+    """Return a mask of all pods that have ever belonged to the Services or workloads in *vertices*."""
     rows = [pod for vertex in vertices for pod in health.own.pods(vertex)]
     return np.isin(np.arange(len(health.timeline.state.pod_names)), rows)
 
 
 def _workload_works(name: str, health: Health) -> Windows:
+    """Return the windows in which any workload called *name* is available. An empty name is always available."""
     return either([health.works(workload) for workload in health.graph.workloads_named(name)]) if name else ALWAYS
 
 
 def _takes_writes(service: str, health: Health) -> Windows:
-    """When a Service works, and so does a disk of the nodes that its pods have run on."""
+    """Return the windows in which *service* is available and the disk of at least one of its nodes is writable."""
     vertex, timeline = service_vertex(service), health.timeline
     placed = timeline.changes("pod_node")
     nodes = np.unique(placed.values[_pods([vertex], health)[placed.rows] & (placed.values >= 0)])
@@ -87,7 +95,7 @@ def _takes_writes(service: str, health: Health) -> Windows:
 
 
 def _vanished_s(pods: NDArray, timeline: Timeline) -> NDArray:
-    """The times at which the node of one of *pods*, a mask (pods,), went down while that pod served."""
+    """Return the times at which a node failed while one of the pods in the mask *pods* was serving on it."""
     down = timeline.changes("node_down")
     times_s = []
     for time_s, node in zip(down.times_s[down.values > 0].tolist(), down.rows[down.values > 0].tolist(), strict=True):
@@ -98,14 +106,15 @@ def _vanished_s(pods: NDArray, timeline: Timeline) -> NDArray:
 
 
 def orderers_of(history: LeaderHistory, timeline: Timeline) -> tuple[Orderer, ...]:
-    """When each member of the orderers' group served, and when one vanished: its node went down or was cut off."""
+    """Return each orderer's serving windows, and the times at which it stopped because its node failed."""
     members, down = history.members, timeline.changes("node_down")
-    found = []
+    orderers = []
     for member in range(len(members.names)):
         up = windows_of(members.times_s, members.up[:, member])
         ends = up[np.isfinite(up[:, 1]), 1]
         last = np.searchsorted(members.times_s, ends, side="left") - 1  # the change before each end
         nodes = members.node[last, member]
-        gone = (down.values > 0) & (down.rows == nodes[:, None]) & (down.times_s == ends[:, None])  # (ends, changes)
-        found.append(Orderer(up=up, vanished_s=ends[gone.any(axis=1)]))
-    return tuple(found)
+        # shape (ends, changes)
+        is_node_failure = (down.values > 0) & (down.rows == nodes[:, None]) & (down.times_s == ends[:, None])
+        orderers.append(Orderer(up=up, vanished_s=ends[is_node_failure.any(axis=1)]))
+    return tuple(orderers)

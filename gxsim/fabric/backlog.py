@@ -1,7 +1,7 @@
-"""What waits in a channel, followed command by command and block by block: its peaks, its pauses and its recovery.
+"""Track a channel's backlogs exactly, per command and per block: peaks, stalls and recovery.
 
-The pipeline yields times span by span, some far ahead. Each class here holds them until all earlier ones are known, and
-then keeps its result only, so that memory follows the backlog and not the length of the run.
+The pipeline yields times span by span, some of them far ahead. They are buffered until all earlier times are known.
+Only the results are kept, so memory depends on the backlog and not on the length of the run.
 """
 
 from dataclasses import dataclass, replace
@@ -14,24 +14,24 @@ from gxsim.fabric.channel import Channel
 from gxsim.fabric.peer_speed import pace_at
 from gxsim.util.kernels.intervals import runs
 
-LEVEL_BLOCKS = 2  # a peer so far behind is level with the orderers: blocks on their way
+LEVEL_BLOCKS = 2  # a peer this far behind is up to date, because blocks are in transit
 STALLED, IDLE = "stalled", "idle"
-MARGIN_S = 2.0  # chosen: for short queues, and less than an election of Fabric's orderers takes
-IDLE_S = 60.0  # chosen: so long without a command is idle at any rate
-# A shorter gap is idle if it exceeds the time in which so many commands came before it. In a Poisson process of any
-# rate, one gap in 2**RECENT does that by chance.
+MARGIN_S = 2.0  # allows for short queues, and is shorter than an election among Fabric's orderers
+IDLE_S = 60.0  # a gap this long without commands counts as idle at any rate
+# A shorter gap is idle if it is longer than the time in which this many preceding commands arrived. In a Poisson
+# process of any rate, that happens to one gap in 2**RECENT_COMMANDS.
 RECENT = 30
 
 
 def usual_wait_s(channel: Channel) -> float:
-    """The longest that a command waits for its commit in a channel without a fault or a queue."""
+    """Return the longest time that a command waits for its commit without faults or queueing, plus a margin."""
     channel, ledger = without_faults(channel), channel.ledger
     full_block_s = commit_latency_s(channel, pace_at(channel, 0.0), channel.full_block)
     return ledger.poll_s + ledger.costs.submit_s + ledger.batch_timeout_s + full_block_s + MARGIN_S
 
 
 class Upcoming:
-    """Times before *horizon_s* that are added in any order and taken in order."""
+    """A buffer of times before *horizon_s*, which are added in any order and taken out in sorted order."""
 
     def __init__(self, horizon_s: float):
         self.horizon_s, self.times_s = horizon_s, np.empty(0)
@@ -39,7 +39,7 @@ class Upcoming:
     def add(self, times_s: NDArray) -> None:
         if len(times_s):
             self.times_s = np.concatenate([self.times_s, times_s[times_s < self.horizon_s]])
-            self.times_s.sort(kind="stable")  # linear for what is nearly sorted
+            self.times_s.sort(kind="stable")  # linear time for nearly sorted data
 
     def take(self, until_s: float) -> NDArray:
         """Remove and return the times before *until_s*."""
@@ -48,28 +48,35 @@ class Upcoming:
 
 
 class Backlog:
-    """How many have come and not left: (bins,) counts of both, and the most at any time; bins end at *ends_s*."""
+    """The length of a queue over time, with its ``arrivals``, ``departures`` and peak per bin.
+
+    The bins end at *ends_s*.
+    """
 
     def __init__(self, ends_s: NDArray):
         self.ends_s, self.level = ends_s, 0
         self.came, self.left, self._peaks = np.zeros((3, len(ends_s)), np.int64)
 
-    def see(self, came_s: NDArray, left_s: NDArray) -> None:
-        """Follow the next span of time; both are sorted."""
-        if not len(came_s) and not len(left_s):
+    def see(self, arrivals_s: NDArray, departures_s: NDArray) -> None:
+        """Record the sorted arrival and departure times of the next time span."""
+        if not len(arrivals_s) and not len(departures_s):
             return
-        order = np.argsort(np.concatenate([left_s, came_s]), kind="stable")  # merges the two; at a tie one has left
-        places = np.flatnonzero(order >= len(left_s))  # of each that came: how many came or left before it
-        levels = self.level + 1 + 2 * np.arange(len(came_s)) - places
-        bins, first, counts = self._by_bin(came_s)
+        order = np.argsort(
+            np.concatenate([departures_s, arrivals_s]), kind="stable"
+        )  # a merge; departures come first on ties
+        positions = np.flatnonzero(order >= len(departures_s))  # number of events before each arrival
+        levels = self.level + 1 + 2 * np.arange(len(arrivals_s)) - positions
+        bins, first, counts = self._by_bin(arrivals_s)
         self.came[bins] += counts
         self._peaks[bins] = np.maximum(self._peaks[bins], np.maximum.reduceat(levels, first))
-        bins, _, counts = self._by_bin(left_s)
+        bins, _, counts = self._by_bin(departures_s)
         self.left[bins] += counts
-        self.level += len(came_s) - len(left_s)
+        self.level += len(arrivals_s) - len(departures_s)
 
     def _by_bin(self, times_s: NDArray) -> tuple[NDArray, NDArray, NDArray]:
-        """The bins that have some of *times_s*, the index of the first in each, and how many."""
+        """Return the bins that contain any of the sorted *times_s*, with the index of each bin's first time and its
+        count.
+        """
         low, high = np.searchsorted(self.ends_s, times_s[[0, -1]], side="right") if len(times_s) else (0, -1)
         past = np.searchsorted(times_s, self.ends_s[low : high + 1])
         counts = np.diff(past, prepend=0)
@@ -78,20 +85,20 @@ class Backlog:
 
     @property
     def at_ends(self) -> NDArray:
-        """(bins,) the level at the end of each."""
+        """The queue length at the end of each bin."""
         return np.cumsum(self.came - self.left)
 
     @property
     def most(self) -> NDArray:
-        """(bins,) the highest level within each."""
+        """The peak queue length within each bin."""
         return np.maximum(self._peaks, self.at_ends - self.came + self.left)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pause:
-    """A time without a commit: ``STALLED`` while commands waited, ``IDLE`` while there were none.
+    """An interval without commits: ``STALLED`` if commands were waiting, and ``IDLE`` if there were none.
 
-    ``caught_up_s`` is the first commit after a stall that leaves no command waiting for longer than usual.
+    ``caught_up_s`` is the first commit after a stall that leaves no command waiting longer than normal.
     """
 
     state: str
@@ -105,34 +112,40 @@ class Pause:
 
 
 class Pauses:
-    """Finds the gaps between commits that are longer than *usual_s*; the oldest command counts as committed first."""
+    """Detects gaps between commits that are longer than *usual_s*.
+
+    Commands are assumed to commit in order of creation.
+    """
 
     def __init__(self, usual_s: float):
         self.usual_s = usual_s
         self.found: list[Pause] = []
-        self._behind: list[int] = []  # stalls, as indices of ``found``, after which the channel has not caught up
-        self._commit_s = 0.0  # the latest
-        self._created_s = np.full(RECENT + 1, -np.inf)  # of the commands committed last, then of those that wait
+        self._behind: list[int] = []  # indices of the stalls that the channel has not yet recovered from
+        self._commit_s = 0.0  # the latest commit
+        self._created_s = np.full(RECENT + 1, -np.inf)  # the most recently committed commands, then the waiting ones
 
     def see(self, created_s: NDArray, committed_s: NDArray) -> None:
-        """Follow the next span of time; both are sorted, with a time for each command."""
+        """Record the sorted creation and commit times of the commands in the next time span."""
         self._created_s = np.concatenate([self._created_s, created_s])
         if not len(committed_s):
             return
-        first = np.flatnonzero(np.diff(committed_s, prepend=-np.inf))  # command of each block
+        first = np.flatnonzero(np.diff(committed_s, prepend=-np.inf))  # the first command of each block
         self._note_gaps(first, committed_s[first])
         if self._behind:
             self._note_recovery(np.append(first[1:], len(committed_s)), committed_s[first])
         self._commit_s, self._created_s = float(committed_s[-1]), self._created_s[len(committed_s) :]
 
     def close(self, horizon_s: float) -> tuple[Pause, ...]:
-        """All pauses in order, with one that lasts at *horizon_s*."""
+        """Return all pauses in order, including one that is still going on at *horizon_s*."""
         self._created_s = np.append(self._created_s, horizon_s)
         self._note_gaps(np.zeros(1, np.intp), np.array([horizon_s]))
         return tuple(self.found)
 
     def _note_gaps(self, committed: NDArray, to_s: NDArray) -> None:
-        """Note the pauses among the gaps that end at *to_s*, before each of which so many were *committed*."""
+        """Record the pauses among the gaps that end at *to_s*.
+
+        *committed* counts this span's commits before each gap.
+        """
         from_s = np.append(self._commit_s, to_s[:-1])
         waiting_s = np.maximum(from_s, self._created_s[committed + RECENT + 1])
         latest_s, earlier_s = self._created_s[committed + RECENT], self._created_s[committed]
@@ -147,18 +160,25 @@ class Pauses:
                 self.found.append(Pause(state=STALLED, from_s=float(waiting_s[gap]), to_s=float(to_s[gap])))
 
     def _note_recovery(self, committed: NDArray, commits_s: NDArray) -> None:
-        """Note when stalls were caught up with, by commits after each of which so many were *committed*."""
+        """Set ``caught_up_s`` of the open stalls from *commits_s*.
+
+        *committed* counts this span's commands after each commit.
+        """
         oldest_s = np.append(self._created_s, np.inf)[committed + RECENT + 1]
-        level_s = commits_s[commits_s - oldest_s <= self.usual_s]
-        while self._behind and len(level_s) and self.found[self._behind[0]].to_s <= level_s[-1]:
+        normal_s = commits_s[commits_s - oldest_s <= self.usual_s]
+        while self._behind and len(normal_s) and self.found[self._behind[0]].to_s <= normal_s[-1]:
             index = self._behind.pop(0)
             stall = self.found[index]
-            self.found[index] = replace(stall, caught_up_s=float(level_s[np.searchsorted(level_s, stall.to_s)]))
+            self.found[index] = replace(stall, caught_up_s=float(normal_s[np.searchsorted(normal_s, stall.to_s)]))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Arrears:
-    """The most blocks that a peer lacked; if more than ``LEVEL_BLOCKS``, when that was and how fast it caught up."""
+    """A peer's peak lag in ``blocks``.
+
+    If the lag was above normal, ``from_s`` is when it began, ``caught_up_s`` when it ended, and ``catch_up_per_s`` the
+    blocks committed per second while catching up.
+    """
 
     blocks: int = 0
     from_s: float | None = None
@@ -167,15 +187,15 @@ class Arrears:
 
 
 class WorstArrears:
-    """Finds the stretch of time in which a peer was furthest behind."""
+    """Finds the period in which one peer lagged furthest behind the orderers."""
 
     def __init__(self) -> None:
         self.worst = Arrears()
-        self._level = 0  # before the steps that are kept: those of a stretch that has not ended
+        self._level = 0  # the lag before the buffered steps, which belong to an unfinished period
         self._times_s, self._steps = np.empty(0), np.empty(0, np.int64)
 
     def see(self, ordered_s: NDArray, committed_s: NDArray) -> None:
-        """Follow the next span of time: when the orderers and when the peer got a further block."""
+        """Record the times at which blocks were ordered, and committed by the peer, in the next time span."""
         times_s = np.concatenate([self._times_s, committed_s, ordered_s])
         if len(times_s) == len(self._times_s):
             return
@@ -185,21 +205,21 @@ class WorstArrears:
         levels = self._level + np.cumsum(steps)
         first, past = runs(levels > LEVEL_BLOCKS)
         peak = int(np.argmax(levels))
-        blocks, stretch = int(levels[peak]), int(np.searchsorted(past, peak, side="right"))
+        blocks, period = int(levels[peak]), int(np.searchsorted(past, peak, side="right"))
         if blocks <= LEVEL_BLOCKS:
             self.worst = self.worst if blocks <= self.worst.blocks else Arrears(blocks=blocks)
-        elif blocks > self.worst.blocks or times_s[first[stretch]] == self.worst.from_s:
-            self.worst = Arrears(blocks=blocks, from_s=float(times_s[first[stretch]]))
-            if past[stretch] < len(levels):
-                falling = slice(peak, past[stretch] + 1)
+        elif blocks > self.worst.blocks or times_s[first[period]] == self.worst.from_s:
+            self.worst = Arrears(blocks=blocks, from_s=float(times_s[first[period]]))
+            if past[period] < len(levels):
+                falling = slice(peak, past[period] + 1)
                 self.worst = _caught_up(self.worst, times_s[falling][steps[falling] < 0])
         kept = int(first[-1]) if levels[-1] > LEVEL_BLOCKS else len(levels)
         self._level += int(steps[:kept].sum())
         self._times_s, self._steps = times_s[kept:], steps[kept:]
 
 
-def _caught_up(arrears: Arrears, commits_s: NDArray) -> Arrears:
-    """*arrears* that the peer made up for by its commits at *commits_s*."""
+def _caught_up(lag: Arrears, commits_s: NDArray) -> Arrears:
+    """Return *lag* with the time and rate at which the peer caught up through its commits at *commits_s*."""
     took_s = float(commits_s[-1] - commits_s[0])
     rate = (len(commits_s) - 1) / took_s if took_s > 0 else None
-    return replace(arrears, level_s=float(commits_s[-1]), catch_up_per_s=rate)
+    return replace(lag, level_s=float(commits_s[-1]), catch_up_per_s=rate)

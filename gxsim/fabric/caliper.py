@@ -1,6 +1,6 @@
-"""The rounds of a report of Hyperledger Caliper: report.html, or its table in a log, in Markdown or in CSV.
+"""Parse a Hyperledger Caliper report: report.html, or its results table in a log, Markdown or CSV.
 
-Columns and formulas are those of packages/caliper-core/lib/manager/report/report.js, from version 0.1 to 0.6.
+Columns and formulas follow packages/caliper-core/lib/manager/report/report.js, versions 0.1 to 0.6.
 """
 
 import re
@@ -19,8 +19,8 @@ from gxsim.util.csv_table import CsvTable, split_line
 NAME, SUCCEEDED, FAILED, SEND_RATE, THROUGHPUT = "Name", "Succ", "Fail", "Send Rate", "Throughput"
 MAX_LATENCY, MIN_LATENCY, MEAN_LATENCY = "Max Latency", "Min Latency", "Avg Latency"
 REQUIRED = (SUCCEEDED, FAILED, SEND_RATE, MEAN_LATENCY, THROUGHPUT)
-RATE_STEP, LATENCY_STEP_S = 0.1, 0.01  # to which Caliper rounds
-_TITLES = {  # of their letters alone, with the words that users put in when they copy the table
+RATE_STEP, LATENCY_STEP_S = 0.1, 0.01  # Caliper's rounding
+_TITLES = {  # match a title's letters only, including variants from hand-copied tables
     NAME: r"(test)?(round)?(name|label)|(test)?round",
     SUCCEEDED: r"succ(ess(es|ful)?|eeded)?(txn?s?|transactions)?",
     FAILED: r"fail(ed|s|ures)?(txn?s?|transactions)?",
@@ -30,23 +30,24 @@ _TITLES = {  # of their letters alone, with the words that users put in when the
     MEAN_LATENCY: r"(avg|average|mean)lat(ency)?(m?s|sec)?",
     THROUGHPUT: r"throughput(tps)?",
 }
-_NO_FIGURE = ("-", "–", "n/a", "nan", "infinity", "-infinity")  # of a round with no successful transaction, or only one
+_NO_FIGURE = ("-", "–", "n/a", "nan", "infinity", "-infinity")  # in a round with at most one successful transaction
 _RATE_UNIT = re.compile(r"(?<=[\dyN])\s*(tps)$", re.IGNORECASE)
 _TIME_UNIT = re.compile(r"(?<=[\dyN])\s*(ms|s)$")
 _COLOUR = re.compile(r"(?:\x1b|\\u001b|\^\[)\[[0-9;]*[A-Za-z]")
 _BORDER = re.compile(r"[-=─]{3}[-+|:┼┬┴┤┐┘\s]*$|^[-|:\s]*-[-|:\s]*$")
-_OTHER_LEDGERS = ("ethereum", "besu", "fisco-bcos", "sawtooth", "iroha", "burrow")  # of Caliper's connectors
+_OTHER_LEDGERS = ("ethereum", "besu", "fisco-bcos", "sawtooth", "iroha", "burrow")  # Caliper's other connectors
 _MOST_VALUE = 1e12
 _EXPECTED = f"expected Caliper's report.html, or its table with the columns {', '.join(REQUIRED)}"
 
-Row = tuple[int, list[str]]  # the line, and the cells
+Row = tuple[int, list[str]]  # line number and cells
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RoundConfig:
-    """What the benchmark config says of a round; empty or None where it does not.
+    """The benchmark config of one round. A field is empty or None if the config does not set it.
 
-    ``workloads`` are the names of its module and of the functions that it calls, ``rate`` is that of ``fixed-rate``.
+    ``workloads`` holds the names of the workload module and the chaincode functions. ``rate`` is the TPS of a
+    ``fixed-rate`` controller.
     """
 
     controller: str = ""
@@ -59,9 +60,10 @@ class RoundConfig:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Round:
-    """One row of the table; a figure is None where Caliper had none. Latencies are of successful transactions.
+    """One row of the results table. A value is None if Caliper reported none. Latencies cover successful transactions.
 
-    ``counts_failed`` says whether ``throughput`` does, as from Caliper 0.4 on; None where the report does not show it.
+    ``counts_failed`` says whether ``throughput`` includes failed transactions, as it does since Caliper 0.4. It is None
+    if the report does not show the version.
     """
 
     number: int
@@ -79,8 +81,8 @@ class Round:
 
     @property
     def counted(self) -> int:
-        """The transactions that ``throughput`` counts."""
-        return self.succeeded + self.failed * (self.counts_failed is not False)
+        """The number of transactions that ``throughput`` includes."""
+        return self.succeeded if self.counts_failed is False else self.succeeded + self.failed
 
     @property
     def rate(self) -> float:
@@ -90,7 +92,7 @@ class Round:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CaliperReport:
-    """The rounds in their order; ``config_problem`` says why the benchmark config in the file was not read."""
+    """The ``rounds`` of a report, in order. ``config_problem`` says why its benchmark config could not be read."""
 
     file: str
     rounds: tuple[Round, ...]
@@ -106,7 +108,10 @@ class _Table:
 
 
 def read_report(path: str | Path) -> CaliperReport:
-    """The report in the file *path*, or on standard input for ``-``; raises ScenarioError with file and line."""
+    """Read the report at *path*, or from standard input for ``-``.
+
+    Raises ScenarioError with file and line if invalid.
+    """
     file, text = _text(path)
     page = _Page()
     if re.search("<table", text, re.IGNORECASE):
@@ -118,16 +123,16 @@ def read_report(path: str | Path) -> CaliperReport:
     if not complete:
         missing = next(column for column in REQUIRED if column not in _columns(tables[0].header))
         raise ScenarioError(f"{file}:{tables[0].line}", f"there is no column {missing!r}; {_EXPECTED}")
-    figures = _once([list(_figures(file, table)) for table in complete])
-    if not figures:
+    metrics = _once([list(_figures(file, table)) for table in complete])
+    if not metrics:
         raise ScenarioError(f"{file}:{complete[0].line}", "expected a row for each round below the header, got none")
     config, problem = _config(page)
     has_units = not any("(" in title for title in complete[0].header) and " tps" in str(complete[0].rows)
-    return CaliperReport(file=file, rounds=tuple(_rounds(figures, config, is_old=has_units)), config_problem=problem)
+    return CaliperReport(file=file, rounds=tuple(_rounds(metrics, config, is_old=has_units)), config_problem=problem)
 
 
 def _text(path: str | Path) -> tuple[str, str]:
-    """The name of the file, and its text with one kind of line end."""
+    """Return the display name of *path* and its text with normalised line endings."""
     if str(path) != STDIN and not Path(path).exists():
         raise ScenarioError(str(path), f"no such file{nearest_file(Path(path))}")
     if str(path) == STDIN:
@@ -139,6 +144,7 @@ def _text(path: str | Path) -> tuple[str, str]:
 
 
 def _what_it_is(text: str) -> str:
+    """Guess why *text* has no results table, for an error message."""
     if not text.strip():
         return "the file is empty"
     if "rateControl" in text and "<html" not in text:
@@ -148,11 +154,11 @@ def _what_it_is(text: str) -> str:
     return "it has no such table"
 
 
-# ---- tables of a page and of a text ---------------------------------------------------------------------------------
+# ---- tables in HTML and in plain text -------------------------------------------------------------------------------
 
 
 class _Page(HTMLParser):
-    """The tables of report.html, and the benchmark config in it."""
+    """Extracts the tables and the benchmark config from report.html."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -162,12 +168,12 @@ class _Page(HTMLParser):
         self._cells: list[str] = []
 
     def read(self, file: str, text: str) -> None:
-        """Raises ScenarioError for a report about another ledger than Fabric."""
+        """Parse *text*. Raises ScenarioError if the report is about a ledger other than Fabric."""
         ledger = re.search(r"<li>DLT:[^<]*<span[^>]*>([^<]*)<", text)
         if ledger and ledger[1].strip().lower() in _OTHER_LEDGERS:
             line = text.count("\n", 0, ledger.start()) + 1
             raise ScenarioError(f"{file}:{line}", f"DLT: expected fabric, got {ledger[1].strip()!r}")
-        self.feed(text.replace("<![", "<!--["))  # the parser fails on sections that it does not know
+        self.feed(text.replace("<![", "<!--["))  # the parser fails on unknown marked sections
         self.close()
         for table in self.tables:
             table.rows = [(line, [" ".join(cell.split()) for cell in cells]) for line, cells in table.rows]
@@ -201,41 +207,47 @@ class _Page(HTMLParser):
 
 
 def _text_tables(text: str) -> Iterator[_Table]:
-    """The tables with Caliper's columns; other lines of a log may stand between the rows of one."""
+    """Yield the plain-text tables that have Caliper's columns. Other log lines may appear between their rows."""
     table, is_adjacent = None, False
     for number, line in _lines(text):
         if header := _header(number, line):
-            yield from [table] if table else ()
+            if table:
+                yield table
             table, is_adjacent = header, True
         elif table and _BORDER.search(line) and not re.search(r"\|\s*\d+\s*\|", line):
             is_adjacent &= not table.rows or "+-" not in line
         elif table:
             cells = _cells(line, table.separator)
             is_adjacent &= len(cells) >= (4 if table.separator == "|" else 2) and any(cells)
-            if table.separator == "|" and len(cells) > len(table.header):  # a prefix may have bars of its own
+            if table.separator == "|" and len(cells) > len(table.header):  # a log prefix may contain bars too
                 cells = cells[-len(table.header) :]
             if is_adjacent or _is_round(cells, table.header):
                 table.rows.append((number, cells))
             elif len(cells) >= 4 and not any(cell[:1].isdigit() for cell in cells[-3:]) and any(cells):
-                yield table  # the header of another table, such as that of the resources
+                yield table  # the header of another table, such as resource usage
                 table = None
-    yield from [table] if table else ()
+    if table:
+        yield table
 
 
 def _lines(text: str) -> Iterator[tuple[int, str]]:
-    """Without colours; caliper.log has a whole table in one line of JSON."""
+    """Yield numbered lines without ANSI colours.
+
+    Escaped newlines are split too, as caliper.log has a table in one JSON line.
+    """
     for number, line in enumerate(_COLOUR.sub("", text).replace("│", "|").split("\n"), 1):
         yield from ((number, part) for part in line.split("\\n"))
 
 
 def _header(number: int, line: str) -> _Table | None:
+    """Return an empty table if *line* is a Caliper header with any known separator, otherwise None."""
     if THROUGHPUT.lower() not in line.lower():
         return None
     for separator in "|,;\t":
         cells = _cells(line, separator)
         if _is_header(cells):
             columns = _columns(cells)
-            first = min(columns.values()) - (NAME not in columns)  # what stands before may be the prefix of a log
+            first = min(columns.values()) - (NAME not in columns)  # earlier cells may be a log prefix
             return _Table(number, cells[max(first, 0) :] if separator == "|" else cells, separator)
     return None
 
@@ -248,12 +260,12 @@ def _cells(line: str, separator: str) -> list[str]:
 
 
 def _columns(header: Sequence[str]) -> dict[str, int]:
-    """Where each of Caliper's columns stands; of two the last, as a prefix or a number comes first."""
+    """Return the position of each Caliper column in *header*. The last match wins, as a prefix or index comes first."""
     letters = [re.sub("[^a-z%]", "", title.lower()) for title in header]
-    places = (
+    positions = (
         (column, i) for i, title in enumerate(letters) for column in _TITLES if re.fullmatch(_TITLES[column], title)
     )
-    return dict(places)
+    return dict(positions)
 
 
 def _is_header(cells: Sequence[str]) -> bool:
@@ -262,15 +274,16 @@ def _is_header(cells: Sequence[str]) -> bool:
 
 
 def _is_round(cells: Sequence[str], header: Sequence[str]) -> bool:
+    """Return True if *cells* match *header* in length and have numbers in the Succ and Fail columns."""
     counts = [i for column, i in _columns(header).items() if column in (SUCCEEDED, FAILED)]
     return len(cells) == len(header) and all(re.fullmatch(r"\d[\d,.]*", cells[i]) for i in counts)
 
 
-# ---- figures --------------------------------------------------------------------------------------------------------
+# ---- values ---------------------------------------------------------------------------------------------------------
 
 
 def _figures(file: str, table: _Table) -> Iterator[tuple[int, dict[str, Any]]]:
-    """The line of each round, and its name and figures by column."""
+    """Yield the line number of each round in *table*, with its name and values by column. Latencies are in seconds."""
     columns = _columns(table.header)
     name = columns.pop(NAME, min(columns.values()) - 1)
     rows = [(line, cells) for line, cells in table.rows if any(cells) and not _is_sum(cells[: max(name, 0) + 1])]
@@ -289,14 +302,16 @@ def _figures(file: str, table: _Table) -> Iterator[tuple[int, dict[str, Any]]]:
         separator=table.separator,
         rows=[(line, [text for text, _ in row]) for (line, _), row in zip(rows, parts, strict=True)],
     )
-    values = [(numbers.whole_numbers if one in (SUCCEEDED, FAILED) else numbers.numbers)(one) for one in columns]
+    values = [
+        (numbers.whole_numbers if column in (SUCCEEDED, FAILED) else numbers.numbers)(column) for column in columns
+    ]
     for (line, cells), row, row_values in zip(rows, parts, zip(*values, strict=True), strict=True):
-        figures: dict[str, Any] = {NAME: cells[name] if name >= 0 else ""}
+        metrics: dict[str, Any] = {NAME: cells[name] if name >= 0 else ""}
         for column, (text, unit), value in zip(columns, row, row_values, strict=True):
             if value > _MOST_VALUE:
                 raise numbers.error(line, f"column {column!r}: expected at most {_MOST_VALUE:,.0f}, got {text}")
-            figures[column] = None if unit is None else value * unit
-        yield line, figures
+            metrics[column] = None if unit is None else value * unit
+        yield line, metrics
 
 
 def _is_sum(cells: Sequence[str]) -> bool:
@@ -304,7 +319,10 @@ def _is_sum(cells: Sequence[str]) -> bool:
 
 
 def _cell(column: str, title: str, text: str) -> tuple[str, float | None]:
-    """The number in a cell as text, and the factor of its unit; None for a cell that says that there is no figure."""
+    """Split a cell into its number, as text, and the factor for its unit.
+
+    The factor is None if the cell has no value.
+    """
     if column in (SUCCEEDED, FAILED):
         return text, 1
     unit = (_RATE_UNIT if column in (SEND_RATE, THROUGHPUT) else _TIME_UNIT).search(text)
@@ -318,41 +336,55 @@ def _cell(column: str, title: str, text: str) -> tuple[str, float | None]:
 
 
 def _once(tables: Sequence[Sequence[tuple[int, dict[str, Any]]]]) -> list[tuple[int, dict[str, Any]]]:
-    """Caliper writes each round twice: alone, and in the summary."""
+    """Merge the rows of all *tables*, dropping repeats. Caliper prints each round both alone and in the summary."""
     rows: list[tuple[int, dict[str, Any]]] = []
     known = Counter[tuple]()
     for table in tables:
-        own = Counter[tuple]()
-        for line, figures in table:
-            key = tuple(sorted(figures.items()))
-            own[key] += 1
-            rows += [(line, figures)] if own[key] > known[key] else []
-        known |= own
+        in_table = Counter[tuple]()
+        for line, metrics in table:
+            key = tuple(sorted(metrics.items()))
+            in_table[key] += 1
+            if in_table[key] > known[key]:
+                rows.append((line, metrics))
+        known |= in_table
     return rows
 
 
 def _rounds(rows: Sequence[tuple[int, dict[str, Any]]], config: Sequence[Mapping], *, is_old: bool) -> Iterator[Round]:
-    """Caliper 0.4 put ``workload`` in place of ``callback``, and began to count failed transactions in Throughput."""
-    is_old = is_old or any("callback" in one and "workload" not in one for one in config)
-    counts_failed = False if is_old else True if config else None
+    """Yield the rounds of the parsed *rows*, each with its entry in the benchmark *config*.
+
+    *is_old* marks a report from before Caliper 0.4. That version replaced ``callback`` with ``workload`` and began to
+    count failed transactions in Throughput.
+    """
+    is_old = is_old or any("callback" in entry and "workload" not in entry for entry in config)
+    counts_failed: bool | None = None
+    if is_old:
+        counts_failed = False
+    elif config:
+        counts_failed = True
     seen = Counter[str]()
-    for number, (line, figures) in enumerate(rows, 1):
-        name = figures[NAME]
-        configs = [own for one in config if " ".join(str(one.get("label")).split()) == name for own in _configs(one)]
-        total, sent, throughput = figures[SUCCEEDED] + figures[FAILED], figures[SEND_RATE], figures[THROUGHPUT]
-        is_more = bool(sent and throughput) and (throughput - RATE_STEP) * total > sent * figures[SUCCEEDED]
+    for number, (line, metrics) in enumerate(rows, 1):
+        name = metrics[NAME]
+        configs = [
+            round_config
+            for entry in config
+            if " ".join(str(entry.get("label")).split()) == name
+            for round_config in _configs(entry)
+        ]
+        total, sent, throughput = metrics[SUCCEEDED] + metrics[FAILED], metrics[SEND_RATE], metrics[THROUGHPUT]
+        must_count_failed = bool(sent and throughput) and (throughput - RATE_STEP) * total > sent * metrics[SUCCEEDED]
         yield Round(
             number=number,
             name=name or str(number),
             line=line,
-            succeeded=figures[SUCCEEDED],
-            failed=figures[FAILED],
+            succeeded=metrics[SUCCEEDED],
+            failed=metrics[FAILED],
             send_rate=sent,
             throughput=throughput,
-            min_latency_s=figures.get(MIN_LATENCY),
-            mean_latency_s=figures[MEAN_LATENCY],
-            max_latency_s=figures.get(MAX_LATENCY),
-            counts_failed=True if counts_failed is None and is_more else counts_failed,
+            min_latency_s=metrics.get(MIN_LATENCY),
+            mean_latency_s=metrics[MEAN_LATENCY],
+            max_latency_s=metrics.get(MAX_LATENCY),
+            counts_failed=True if counts_failed is None and must_count_failed else counts_failed,
             config=configs[min(seen[name], len(configs) - 1)] if configs else RoundConfig(),
         )
         seen[name] += 1
@@ -362,7 +394,9 @@ def _rounds(rows: Sequence[tuple[int, dict[str, Any]]], config: Sequence[Mapping
 
 
 def _config(page: _Page) -> tuple[list[Mapping], str]:
-    """The rounds of the config, which is YAML or, before Caliper 0.3, JSON; or why there are none."""
+    """Return the rounds of the benchmark config (YAML, or JSON before Caliper 0.3), and an error message if it is
+    invalid.
+    """
     if not page.config.strip():
         return [], ""
     try:
@@ -373,16 +407,16 @@ def _config(page: _Page) -> tuple[list[Mapping], str]:
     rounds = _mapping(config.get("test", config)).get("rounds")
     if not isinstance(rounds, list):
         return [], f"line {page.config_line}: expected a list under rounds"
-    return [_mapping(one) for one in rounds], ""
+    return [_mapping(entry) for entry in rounds], ""
 
 
 def _configs(config: Mapping) -> Iterator[RoundConfig]:
-    """One for each row of a round: before Caliper 0.3 it has a list of rate controls."""
+    """Yield a RoundConfig for each table row of one configured round. Before Caliper 0.3, a round can have several."""
     workload, controls = _mapping(config.get("workload")), config.get("rateControl")
     arguments = _mapping(workload.get("arguments") or config.get("arguments"))
     values = {str(key).lower(): value for key, value in (*config.items(), *arguments.items())}
 
-    def stated(*keys: str) -> list[str]:
+    def strings_at(*keys: str) -> list[str]:
         return [values[key] for key in keys if isinstance(values.get(key), str)]
 
     module = str(workload.get("module") or config.get("callback") or "")
@@ -393,9 +427,12 @@ def _configs(config: Mapping) -> Iterator[RoundConfig]:
             controller=controller,
             rate=float(tps) if controller == "fixed-rate" and re.fullmatch(r"\d{1,9}(\.\d+)?", tps) else None,
             is_read_only=is_read_only if isinstance(is_read_only, bool) else None,
-            workloads=(*stated("contractfunction", "chaincodefunction", "function"), re.split(r"[/\\]", module)[-1]),
+            workloads=(
+                *strings_at("contractfunction", "chaincodefunction", "function"),
+                re.split(r"[/\\]", module)[-1],
+            ),
             arguments=arguments,
-            channel=next(iter(stated("channel", "channelname", "channelid")), ""),
+            channel=next(iter(strings_at("channel", "channelname", "channelid")), ""),
         )
 
 

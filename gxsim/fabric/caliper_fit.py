@@ -1,4 +1,8 @@
-"""What the rounds of a user's Caliper report say of a channel, and the ``costs.scale`` that follows from one."""
+"""Classify the rounds of a Caliper report, and fit a channel's ``costs.scale`` to one of them.
+
+The report is assumed to be measured on the channel as the Model describes it, without faults and with other channels at
+their mean rates. Only throughput is fitted, not latency.
+"""
 
 import math
 import re
@@ -23,17 +27,17 @@ from gxsim.model.spec.model import Model
 from gxsim.model.spec.rates import write_rate
 from gxsim.util.units import human_duration, listed
 
-# What a round says of the channel.
+# What a round measures.
 CAPACITY, LOWER_BOUND, QUERY, NOTHING = "capacity", "lower bound", "query", "nothing"
-# They send a transaction when another is done, or slow down (packages/caliper-core/lib/worker/rate-control).
+# These controllers wait for completions or slow down (packages/caliper-core/lib/worker/rate-control).
 CLOSED_LOOP = ("fixed-load", "fixed-backlog", "fixed-feedback-rate", "maximum-rate")
-CLIENT_S = 0.3  # chosen: what a busy worker and the chaincode may add to a latency without any queue
-BEHIND = 0.02  # chosen: of the time of sending; a round that ends later by less has kept up
-MANY_FAILED = 0.05  # chosen: of the transactions of a round
-NEAR = 1.05  # chosen: rates within this factor are the same one
-LEAST_SIZE = 10  # chosen: a smaller number in the name of a round counts rounds
-LEAST_SCALE, MOST_SCALE = 0.01, 10_000.0  # chosen; the bound of costs.scale
-# The stages beside validation and commit that Caliper's transactions pass; outbox, submitter and projector they do not.
+CLIENT_S = 0.3  # assumed latency that a busy worker and the chaincode can add without queueing
+BEHIND = 0.02  # assumed fraction of the sending time; a round that ends within it has kept up
+MANY_FAILED = 0.05  # assumed fraction of a round's transactions
+NEAR = 1.05  # rates within this factor count as equal
+LEAST_SIZE = 10  # a smaller number in a round's name is assumed to be a sequence number
+LEAST_SCALE, MOST_SCALE = 0.01, 10_000.0  # the limits of costs.scale
+# Stages that Caliper's transactions pass, besides validation and commit. They bypass outbox, submitter and projector.
 PASSED = (GATEWAY, "endorsement", "ordering", "consensus")
 _READS = re.compile(r"quer(y\w*|ies)|read(s|all\w*|asset\w*)?|get|list|search|find|fetch|lookup|retrieve|history")
 _WRITES = re.compile(r"create|update|delete|put|set|add|insert|transfer|mint|open|init|register|issue|change|modify")
@@ -80,7 +84,7 @@ LEDGER_FIT_ROUNDS = TableSchema(
 
 @dataclass(frozen=True, slots=True)
 class Reading:
-    """What a ``round`` ``shows`` of a channel, and the ``evidence`` for that."""
+    """What a ``round`` measures (capacity, a lower bound, a query or nothing), with the ``evidence``."""
 
     round: Round
     shows: str
@@ -89,7 +93,7 @@ class Reading:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Contradiction:
-    """A ``field`` of the model, whose ``limit`` is below the measured rate, and what to state."""
+    """A Model ``field`` that implies a ``limit`` below the measured rate, with the fix."""
 
     field: str
     limit: Limit
@@ -98,9 +102,9 @@ class Contradiction:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeerCosts:
-    """The ``scale`` that follows from a round; None where that is within what the channel carries already.
+    """The fitted range for ``costs.scale``, or None if the channel's current range already covers the measured rate.
 
-    ``limited_by`` is another stage that allows about the measured rate.
+    ``limited_by`` is another stage whose limit is close to the measured rate.
     """
 
     scale: tuple[float, float] | None
@@ -111,9 +115,9 @@ class PeerCosts:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fit:
-    """The ``readings`` of all rounds of a ``report``, the one ``used`` and the ``reason``, and the ``costs`` by it.
+    """The assessment of every round in a ``report``, the round ``used`` with the ``reason``, and the fitted ``costs``.
 
-    ``doubt`` is why that round would have been left out, had the user not chosen it.
+    ``doubt`` says why that round would have been skipped if the user had not selected it.
     """
 
     report: CaliperReport
@@ -126,7 +130,7 @@ class Fit:
 
     @property
     def tables(self) -> tuple[Table, Table]:
-        """``ledger_fit`` and ``ledger_fit_rounds``."""
+        """The tables ``ledger_fit`` and ``ledger_fit_rounds``."""
         costs = self.costs
         low, high = costs.scale or (None, None)
         row = {
@@ -138,24 +142,24 @@ class Fit:
             "limited_by": costs.limited_by.stage if costs.limited_by else "",
             "scale_low": low,
             "scale_high": high,
-            "contradicts": "; ".join(one.field for one in costs.contradictions),
-            "remedy": "; ".join(one.remedy for one in costs.contradictions),
+            "contradicts": "; ".join(contradiction.field for contradiction in costs.contradictions),
+            "remedy": "; ".join(contradiction.remedy for contradiction in costs.contradictions),
         }
         return LEDGER_FIT.table([row]), LEDGER_FIT_ROUNDS.table(map(self._row, self.readings))
 
     def _row(self, reading: Reading) -> dict[str, Any]:
-        one = reading.round
+        round_ = reading.round
         return {
-            "number": one.number,
-            "round": one.name,
-            "line": one.line,
-            "succeeded": one.succeeded,
-            "failed": one.failed,
-            "sent_per_s": one.send_rate,
-            "throughput_per_s": one.throughput,
-            "succeeded_per_s": None if one.throughput is None else one.rate,
-            "latency_s": one.mean_latency_s,
-            "controller": one.config.controller,
+            "number": round_.number,
+            "round": round_.name,
+            "line": round_.line,
+            "succeeded": round_.succeeded,
+            "failed": round_.failed,
+            "sent_per_s": round_.send_rate,
+            "throughput_per_s": round_.throughput,
+            "succeeded_per_s": None if round_.throughput is None else round_.rate,
+            "latency_s": round_.mean_latency_s,
+            "controller": round_.config.controller,
             "shows": reading.shows,
             "evidence": reading.evidence,
             "used": reading is self.used,
@@ -163,6 +167,7 @@ class Fit:
         }
 
     def _reason(self, reading: Reading) -> str:
+        """Explain why the round of *reading* was used or skipped."""
         if reading is self.used:
             return self.reason
         if reading.shows in (QUERY, NOTHING):
@@ -175,21 +180,26 @@ class Fit:
 def fit_report(
     report: CaliperReport, channels: Sequence[Channel], model: Model, *, round_name: str = "", channel_name: str = ""
 ) -> Fit:
-    """The costs of the peers of one of *channels*, which are those of *model* before they share their peers.
+    """Fit the peer costs of one of *channels* to *report*.
 
-    Raises ScenarioError for a round or channel that is not there, and where no round says anything of commits.
+    *round_name* and *channel_name* override the automatic choice.
+
+    *channels* are those of *model*, before ``share_peer_resources``. Raises ScenarioError for an unknown round or
+    channel, or if no round commits transactions.
     """
-    asked = _asked_rounds(report, round_name)
+    selected = _asked_rounds(report, round_name)
     names = [channel.ledger.name for channel in channels]
-    name = _channel_name(asked, names, channel_name)
+    name = _channel_name(selected, names, channel_name)
     peers = _Peers(tuple(map(without_faults, channels)), names.index(name), model)
     others = set(names) - {name}
-    readings = [_reading(one, peers.channel(1.0), others) for one in report.rounds]
-    candidates = [reading for reading in readings if reading.round in asked]
+    readings = [_reading(round_, peers.channel(1.0), others) for round_ in report.rounds]
+    candidates = [reading for reading in readings if reading.round in selected]
     doubts: dict[int, str] = {}
     if round_name and not any(reading.shows in (CAPACITY, LOWER_BOUND) for reading in candidates):
-        doubts = {one.round.number: one.evidence for one in candidates if one.round.rate}
-        candidates = [_load(one.round, peers.channel(1.0)) if one.round.rate else one for one in candidates]
+        doubts = {reading.round.number: reading.evidence for reading in candidates if reading.round.rate}
+        candidates = [
+            _load(reading.round, peers.channel(1.0)) if reading.round.rate else reading for reading in candidates
+        ]
     used, reason = _best(report.file, candidates, is_chosen=bool(round_name))
     readings[used.round.number - 1] = used
     return Fit(
@@ -203,24 +213,30 @@ def fit_report(
     )
 
 
-# ---- which round, which channel -------------------------------------------------------------------------------------
+# ---- selecting a round and a channel --------------------------------------------------------------------------------
 
 
 def _asked_rounds(report: CaliperReport, name: str) -> list[Round]:
-    """Those with the *name*, else the one with that number; all without a name."""
-    rounds = [one for one in report.rounds if name in ("", one.name)]
-    rounds = rounds or [one for one in report.rounds if name == str(one.number)]
+    """Return the rounds called *name*, or else the one with that number. An empty name selects all rounds."""
+    rounds = [round_ for round_ in report.rounds if name in ("", round_.name)]
+    rounds = rounds or [round_ for round_ in report.rounds if name == str(round_.number)]
     if not rounds:
-        known = list(dict.fromkeys(one.name for one in report.rounds))
+        known = list(dict.fromkeys(round_.name for round_ in report.rounds))
         raise ScenarioError(Argument("fit_round"), f"{report.file} has no round {name!r}; {unknown_name(name, known)}")
     return rounds
 
 
-def _channel_name(rounds: Sequence[Round], names: Sequence[str], asked: str) -> str:
-    if asked and asked not in names:
-        raise ScenarioError(Argument("fit_channel"), f"there is no channel {asked!r}; {unknown_name(asked, names)}")
-    in_report = [name for name in names if any(one.config.channel == name for one in rounds)]
-    choices = [asked] if asked else in_report or names
+def _channel_name(rounds: Sequence[Round], names: Sequence[str], requested: str) -> str:
+    """Return the measured channel: *requested*, the one that *rounds* name, or the only one in *names*.
+
+    Raises ScenarioError if it is unknown or ambiguous.
+    """
+    if requested and requested not in names:
+        raise ScenarioError(
+            Argument("fit_channel"), f"there is no channel {requested!r}; {unknown_name(requested, names)}"
+        )
+    in_report = [name for name in names if any(round_.config.channel == name for round_ in rounds)]
+    choices = [requested] if requested else in_report or names
     if len(choices) > 1:
         problem = f"the {'report' if in_report else 'model'} has the channels {listed(choices, len(choices))}"
         raise ScenarioError(
@@ -230,20 +246,26 @@ def _channel_name(rounds: Sequence[Round], names: Sequence[str], asked: str) -> 
 
 
 def _best(file: str, readings: Sequence[Reading], *, is_chosen: bool) -> tuple[Reading, str]:
-    """The round with the highest rate of those at capacity, else of those that write; and the reason."""
+    """Choose the fastest round at capacity, or else the fastest that writes, and return it with the reason.
+
+    Throughput falls above capacity, so a round with the same workload that sent less but committed more takes
+    precedence. *is_chosen* means that the user selected the rounds.
+    """
     writing = [reading for reading in readings if reading.shows in (CAPACITY, LOWER_BOUND)]
     if not writing:
-        why = listed([f"{one.round.name!r} ({one.evidence})" for one in readings])
+        why = listed([f"{reading.round.name!r} ({reading.evidence})" for reading in readings])
         advice = ("; if a round does write, select it: ", Argument("fit_round", "NAME"))
         problem = f"expected a round that commits transactions, got {why}"
-        raise ScenarioError(file, problem, *(advice if any(one.round.rate for one in readings) else ()))
+        raise ScenarioError(file, problem, *(advice if any(reading.round.rate for reading in readings) else ()))
     at_capacity = [reading for reading in writing if reading.shows == CAPACITY]
     best = max(at_capacity or writing, key=lambda reading: reading.round.rate)
     sent = best.round.send_rate or 0.0
-    slower = (one for one in writing if NEAR * one.round.rate < sent and _work(one.round) == _work(best.round))
+    slower = (
+        reading for reading in writing if NEAR * reading.round.rate < sent and _work(reading.round) == _work(best.round)
+    )
     peak = max(slower, key=lambda reading: reading.round.rate, default=best)
     if at_capacity and peak.round.rate > best.round.rate:
-        evidence = f"round {best.round.number} sent more and committed less"  # above capacity throughput falls
+        evidence = f"round {best.round.number} sent more and committed less"
         return Reading(peak.round, CAPACITY, evidence), "it has the highest rate before the channel fell behind"
     if len(at_capacity or writing) == 1:
         only = "it is the only round " + ("that writes" if len(writing) == 1 else "at capacity")
@@ -251,54 +273,58 @@ def _best(file: str, readings: Sequence[Reading], *, is_chosen: bool) -> tuple[R
     return best, "it has the highest rate of the rounds " + ("at capacity" if at_capacity else "that write")
 
 
-def _work(one: Round) -> object:
-    """What rounds have in common that differ only in their load: module and arguments, else sizes in their names."""
-    if any(one.config.workloads):
-        return one.config.workloads, one.config.arguments
-    numbers = re.finditer(r"(\d{1,9})[ _-]?([kmg]i?b?\b|b\b|bytes?|keys?|assets?)?", one.name, re.IGNORECASE)
+def _work(round_: Round) -> object:
+    """Return a key shared by rounds that differ only in load: module and arguments, or else sizes in the name."""
+    if any(round_.config.workloads):
+        return round_.config.workloads, round_.config.arguments
+    numbers = re.finditer(r"(\d{1,9})[ _-]?([kmg]i?b?\b|b\b|bytes?|keys?|assets?)?", round_.name, re.IGNORECASE)
     return [
         number[0]
         for number in numbers
         if number[2]
-        or not (int(number[1]) < LEAST_SIZE or math.isclose(int(number[1]), one.send_rate or 0, rel_tol=0.2))
+        or not (int(number[1]) < LEAST_SIZE or math.isclose(int(number[1]), round_.send_rate or 0, rel_tol=0.2))
     ]
 
 
-# ---- what one round shows -------------------------------------------------------------------------------------------
+# ---- assessing one round --------------------------------------------------------------------------------------------
 
 
-def _reading(one: Round, channel: Channel, other_channels: set[str]) -> Reading:
-    if not one.succeeded:
-        return Reading(one, NOTHING, "no transaction succeeded")
-    if not one.rate:
-        return Reading(one, NOTHING, "it has no Throughput")
-    if one.config.channel in other_channels:
-        return Reading(one, NOTHING, f"its config names the channel {one.config.channel}")
-    evidence = _why_a_query(one, channel)
-    return Reading(one, QUERY, evidence) if evidence else _load(one, channel)
+def _reading(round_: Round, channel: Channel, other_channels: set[str]) -> Reading:
+    """Decide whether *round_* measures the capacity of *channel*, a lower bound, queries or nothing."""
+    if not round_.succeeded:
+        return Reading(round_, NOTHING, "no transaction succeeded")
+    if not round_.rate:
+        return Reading(round_, NOTHING, "it has no Throughput")
+    if round_.config.channel in other_channels:
+        return Reading(round_, NOTHING, f"its config names the channel {round_.config.channel}")
+    evidence = _why_a_query(round_, channel)
+    return Reading(round_, QUERY, evidence) if evidence else _load(round_, channel)
 
 
-def _why_a_query(one: Round, channel: Channel) -> str:
-    """Empty for a round that writes."""
-    config, ledger = one.config, channel.ledger
+def _why_a_query(round_: Round, channel: Channel) -> str:
+    """Return the evidence that *round_* only runs queries, or an empty string if it writes."""
+    config, ledger = round_.config, channel.ledger
     if config.is_read_only:
         return "its config has readOnly: true"
-    by_name = ((name, _reads(name)) for name in (one.name, *config.workloads) if config.is_read_only is None)
+    by_name = ((name, _reads(name)) for name in (round_.name, *config.workloads) if config.is_read_only is None)
     name, reads = next(((name, reads) for name, reads in by_name if reads is not None), ("", config.is_read_only))
     if reads:
-        return "its name is that of a query" if name == one.name else f"its workload {name} has the name of a query"
-    # At an even rate a transaction waits for half of the time in which its block fills; bursts may halve that.
-    least_s = _fill_s(channel, max(one.send_rate or 0.0, one.throughput or 0.0)) / 4 + ledger.costs.write_s
-    if one.mean_latency_s is not None and one.mean_latency_s + LATENCY_STEP_S / 2 < least_s:
+        return "its name is that of a query" if name == round_.name else f"its workload {name} has the name of a query"
+    # At an even rate, a transaction waits for half of its block's fill time. Bursts may halve that again.
+    min_latency_s = _fill_s(channel, max(round_.send_rate or 0.0, round_.throughput or 0.0)) / 4 + ledger.costs.write_s
+    if round_.mean_latency_s is not None and round_.mean_latency_s + LATENCY_STEP_S / 2 < min_latency_s:
         blocks = f"batchTimeout {human_duration(ledger.batch_timeout_s)} and blocks of {channel.full_block:,}"
-        return f"its latency of {human_duration(one.mean_latency_s)} is too short for {blocks}"
-    if reads is None and one.min_latency_s is not None and one.min_latency_s < LATENCY_STEP_S:
+        return f"its latency of {human_duration(round_.mean_latency_s)} is too short for {blocks}"
+    if reads is None and round_.min_latency_s is not None and round_.min_latency_s < LATENCY_STEP_S:
         return f"its minimum latency, under {human_duration(LATENCY_STEP_S)}, is too short for a block"
     return ""
 
 
 def _reads(name: str) -> bool | None:
-    """Whether *name* is that of a query; None where it does not say. The gateway's calls are evaluate and submit."""
+    """Return True if *name* suggests a query, False for a write, and None if it is unclear.
+
+    Fabric's gateway calls these evaluate and submit.
+    """
     words = _words(name)
     if {"evaluate", "readonly"} & set(words):
         return True
@@ -309,113 +335,126 @@ def _reads(name: str) -> bool | None:
 
 
 def _words(name: str) -> list[str]:
+    """Split *name* into lowercase words, also at camelCase boundaries."""
     return re.findall(r"[^\W\d_]+", re.sub("(?<=[a-z])(?=[A-Z])", " ", name).lower())
 
 
 def _fill_s(channel: Channel, rate: float) -> float:
-    """For how long the first transaction of a block waits until that is cut."""
+    """Return how long the first transaction of a block waits until the block is cut, at *rate* per second."""
     return min(channel.ledger.batch_timeout_s, (channel.full_block - 1) / rate)
 
 
-def _load(one: Round, channel: Channel) -> Reading:
-    """Whether a round that writes was at the capacity of the channel.
+def _load(round_: Round, channel: Channel) -> Reading:
+    """Decide whether a writing round saturated *channel* or only gives a lower bound.
 
-    Without a queue a transaction waits until its block is cut, and at most as long again for a peer that keeps up.
+    Without queueing, a transaction waits until its block is cut, and at most as long again for a peer that keeps up.
     """
-    config, fill_s = one.config, _fill_s(channel, one.rate)
-    beside_s = CLIENT_S + commit_latency_s(channel, pace_at(channel, 0.0), 1)
-    latency_s, sent = one.mean_latency_s or 0.0, one.send_rate or math.inf
-    if _fell_behind(one, channel.ledger.batch_timeout_s + fill_s + beside_s):
-        return Reading(one, CAPACITY, "the channel fell behind the send rate")
-    has_queue = latency_s > 2 * fill_s + beside_s and one.rate * latency_s > channel.full_block
-    has_failures = one.failed > MANY_FAILED * (one.succeeded + one.failed)
+    config, fill_s = round_.config, _fill_s(channel, round_.rate)
+    overhead_s = CLIENT_S + commit_latency_s(channel, pace_at(channel, 0.0), 1)
+    latency_s, sent = round_.mean_latency_s or 0.0, round_.send_rate or math.inf
+    if _fell_behind(round_, channel.ledger.batch_timeout_s + fill_s + overhead_s):
+        return Reading(round_, CAPACITY, "the channel fell behind the send rate")
+    has_queue = latency_s > 2 * fill_s + overhead_s and round_.rate * latency_s > channel.full_block
+    has_failures = round_.failed > MANY_FAILED * (round_.succeeded + round_.failed)
     is_held_back = config.rate is not None and config.rate > NEAR * sent
     is_open_loop = config.controller in ("fixed-rate", "linear-rate") and not is_held_back
-    # Where the report names no controller the rate may have been fixed, so that a batch timeout more is asked for.
-    is_certain = bool(config.controller) or latency_s > 2 * fill_s + beside_s + channel.ledger.batch_timeout_s
+    # Without a named controller the rate may have been fixed, so require an extra batch timeout as evidence.
+    is_certain = bool(config.controller) or latency_s > 2 * fill_s + overhead_s + channel.ledger.batch_timeout_s
     if has_queue and (has_failures or (is_certain and not is_open_loop)):
-        return Reading(one, CAPACITY, f"its latency of {human_duration(latency_s)} shows that blocks waited in a queue")
+        return Reading(
+            round_, CAPACITY, f"its latency of {human_duration(latency_s)} shows that blocks waited in a queue"
+        )
     if has_failures:
-        return Reading(one, LOWER_BOUND, "the report does not say whether its transactions failed because of the load")
+        return Reading(
+            round_, LOWER_BOUND, "the report does not say whether its transactions failed because of the load"
+        )
     if config.controller in CLOSED_LOOP:
-        return Reading(one, LOWER_BOUND, f"{config.controller} had too few transactions in flight to form a queue")
+        return Reading(round_, LOWER_BOUND, f"{config.controller} had too few transactions in flight to form a queue")
     if is_held_back:
         return Reading(
-            one, LOWER_BOUND, f"Caliper's workers did not reach their {config.rate:,g}/s, and no queue formed"
+            round_, LOWER_BOUND, f"Caliper's workers did not reach their {config.rate:,g}/s, and no queue formed"
         )
     if has_queue and not config.controller:
-        return Reading(one, LOWER_BOUND, "the channel kept up, and only report.html says whether the rate was fixed")
-    if sent > NEAR * one.rate:
-        return Reading(one, LOWER_BOUND, "only the wait for its last transactions keeps it below the send rate")
-    return Reading(one, LOWER_BOUND, "the channel kept up with the send rate")
+        return Reading(round_, LOWER_BOUND, "the channel kept up, and only report.html says whether the rate was fixed")
+    if sent > NEAR * round_.rate:
+        return Reading(round_, LOWER_BOUND, "only the wait for its last transactions keeps it below the send rate")
+    return Reading(round_, LOWER_BOUND, "the channel kept up with the send rate")
 
 
-def _fell_behind(one: Round, idle_s: float) -> bool:
-    """Whether the round ended later after its last transaction was sent than *idle_s*, which an idle channel takes.
+def _fell_behind(round_: Round, idle_s: float) -> bool:
+    """Return True if *round_* ended more than *idle_s*, the latency of an idle channel, after its last send.
 
-    Send Rate is taken over the time of sending, Throughput until the last answer. A backlog makes the mean latency half
-    of the time between them; a few transactions that time out do not.
+    Send Rate covers the sending time, and Throughput the time until the last response. A backlog raises the mean
+    latency to half of the difference, which a few timeouts do not.
     """
-    if not one.send_rate or not one.throughput:
+    if not round_.send_rate or not round_.throughput:
         return False
-    sending_s = (one.succeeded + one.failed) / max(one.send_rate - RATE_STEP / 2, RATE_STEP / 2)
-    after_s = one.counted / (one.throughput + RATE_STEP / 2) - sending_s
-    longest_s = after_s if one.failed else min(after_s, one.max_latency_s or after_s)
-    is_backlog = one.mean_latency_s is None or one.mean_latency_s > longest_s / 8
+    sending_s = (round_.succeeded + round_.failed) / max(round_.send_rate - RATE_STEP / 2, RATE_STEP / 2)
+    after_s = round_.counted / (round_.throughput + RATE_STEP / 2) - sending_s
+    longest_s = after_s if round_.failed else min(after_s, round_.max_latency_s or after_s)
+    is_backlog = round_.mean_latency_s is None or round_.mean_latency_s > longest_s / 8
     return after_s > idle_s + BEHIND * sending_s and is_backlog
 
 
-# ---- the scale ------------------------------------------------------------------------------------------------------
+# ---- fitting the scale ----------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
 class _Peers:
-    """The measured one of ``channels``, by its ``index``, with peers of any scale."""
+    """Evaluates the measured channel, ``channels[index]``, for any scale of peer costs."""
 
     channels: tuple[Channel, ...]
     index: int
     model: Model
 
     def changed(self, change: Callable[[Channel], Channel]) -> "_Peers":
-        channels = tuple(change(one) if i == self.index else one for i, one in enumerate(self.channels))
+        """Return a copy with *change* applied to the measured channel."""
+        channels = tuple(change(channel) if i == self.index else channel for i, channel in enumerate(self.channels))
         return replace(self, channels=channels)
 
     def stating(self, **fields: Any) -> "_Peers":
-        return self.changed(lambda one: replace(one, ledger=replace(one.ledger, **fields)))
+        """Return a copy with these *fields* set on the measured channel's ledger."""
+        return self.changed(lambda channel: replace(channel, ledger=replace(channel.ledger, **fields)))
 
     def channel(self, scale: float) -> Channel:
-        """As Caliper's workers meet it, which do not wait as the model's submitters may."""
+        """Return the measured channel at this cost *scale*, as seen by Caliper's workers, which never wait."""
         channels = self.stating(waits_for_commit=False).changed(partial(scaled, scale=scale)).channels
-        return sharing_peers(channels, [write_rate(self.model, one.ledger) for one in channels])[self.index]
+        return sharing_peers(channels, [write_rate(self.model, channel.ledger) for channel in channels])[self.index]
 
     def limit(self, stage: str, scale: float) -> Limit:
+        """Return the limit of *stage* at this cost *scale*. A stage that does not apply has an infinite rate."""
         unlimited = Limit(stage=stage, rate=math.inf, kind=stage, cause="")
         return next((limit for limit in limits(self.channel(scale)) if limit.stage == stage), unlimited)
 
-    def slowest(self, stage: str, rate: float, most: float = MOST_SCALE) -> float:
-        """The highest scale up to *most* at which *stage* takes *rate*."""
-        if self.limit(stage, most).rate >= rate:
-            return most
-        return _last(lambda scale: self.limit(stage, scale).rate >= rate, LEAST_SCALE, most)
+    def slowest(self, stage: str, rate: float, max_scale: float = MOST_SCALE) -> float:
+        """Return the highest cost scale, up to *max_scale*, at which *stage* sustains *rate*."""
+        if self.limit(stage, max_scale).rate >= rate:
+            return max_scale
+        return _last(lambda scale: self.limit(stage, scale).rate >= rate, LEAST_SCALE, max_scale)
 
 
-def _peer_costs(peers: _Peers, used: Reading, place: str) -> PeerCosts:
-    """The slowest peers with which the channel carries the rate of a round; for a lower bound also faster ones."""
+def _peer_costs(peers: _Peers, used: Reading, source: str) -> PeerCosts:
+    """Fit the highest peer costs at which the channel sustains the rate of the round *used*.
+
+    For a lower bound, the range also includes faster peers. *source* is the round's file and line, for errors.
+    """
     rate, ledger = used.round.rate, peers.channels[peers.index].ledger
     published = cost_range(peers.stating(costs=replace(ledger.costs, scale=None)).channels[peers.index])
     _, spread = published.slowest.ledger.costs.scale or (1.0, 1.0)
     fastest = 1 / spread
-    peers, contradictions = _able_to_commit(peers, rate, place)
+    peers, contradictions = _able_to_commit(peers, rate, source)
     highest = by_peers = peers.slowest(COMMIT, rate)
     if used.shows == CAPACITY and by_peers == MOST_SCALE:
         raise ScenarioError(
-            place, f"Throughput: no costs of the peers of {ledger.name} explain as little as {rate:.3g}/s"
+            source, f"Throughput: no costs of the peers of {ledger.name} explain as little as {rate:.3g}/s"
         )
     limited_by = None
     for stage in PASSED:
         at_fit, likely, at_best = (peers.limit(stage, min(by_peers, scale)) for scale in (by_peers, 1.0, fastest))
-        is_passed_by = stage == GATEWAY and used.shows == CAPACITY and _exceeds_gateway(used.round, peers.channel(1.0))
-        if NEAR * at_best.rate < rate or (is_passed_by and at_fit.rate < rate < likely.rate / NEAR):
+        bypasses_gateway = (
+            stage == GATEWAY and used.shows == CAPACITY and _exceeds_gateway(used.round, peers.channel(1.0))
+        )
+        if NEAR * at_best.rate < rate or (bypasses_gateway and at_fit.rate < rate < likely.rate / NEAR):
             contradictions.append(_contradiction(peers, at_fit, rate, by_peers))
             continue
         by_stage = peers.slowest(stage, min(rate, at_best.rate), by_peers)
@@ -432,18 +471,22 @@ def _peer_costs(peers: _Peers, used: Reading, place: str) -> PeerCosts:
     )
 
 
-def _able_to_commit(peers: _Peers, rate: float, place: str) -> tuple[_Peers, list[Contradiction]]:
-    """*peers* without the stated costs with which no scale lets them commit *rate*."""
+def _able_to_commit(peers: _Peers, rate: float, source: str) -> tuple[_Peers, list[Contradiction]]:
+    """Drop the configured costs that keep *peers* from committing *rate* at any scale, and report each as a
+    contradiction.
+
+    Raises ScenarioError, attributed to *source*, if that is not enough.
+    """
     ledger = peers.channels[peers.index].ledger
     for fields in _stated_costs(ledger.costs.commit_s, ledger.costs.block_s):
         absent: dict[str, Any] = dict.fromkeys(fields)
-        able = peers.stating(costs=replace(ledger.costs, **absent))
-        if able.limit(COMMIT, LEAST_SCALE).rate >= rate:
+        relaxed = peers.stating(costs=replace(ledger.costs, **absent))
+        if relaxed.limit(COMMIT, LEAST_SCALE).rate >= rate:
             limit, names = peers.limit(COMMIT, LEAST_SCALE), [f"costs.{name.removesuffix('_s')}" for name in fields]
-            return able, [Contradiction(field=name, limit=limit, remedy=f"remove {name}") for name in names]
-    best = able.limit(COMMIT, LEAST_SCALE)
+            return relaxed, [Contradiction(field=name, limit=limit, remedy=f"remove {name}") for name in names]
+    best = relaxed.limit(COMMIT, LEAST_SCALE)
     raise ScenarioError(
-        place,
+        source,
         f"Throughput: expected at most {best.rate:,.0f}/s, which the peers of {ledger.name} commit at "
         f"{LEAST_SCALE:.0%} of the published costs ({best.cause}), got {rate:,.0f}/s; "
         "is the round a query, or was it measured on another network?",
@@ -451,24 +494,25 @@ def _able_to_commit(peers: _Peers, rate: float, place: str) -> tuple[_Peers, lis
 
 
 def _stated_costs(commit_s: float | None, block_s: float | None) -> Iterator[tuple[str, ...]]:
-    """The sets of them to do without, the smallest first."""
-    stated = tuple(name for name, value in (("commit_s", commit_s), ("block_s", block_s)) if value is not None)
-    yield from ((), *((name,) for name in stated), stated)
+    """Yield the subsets of the configured cost fields to try dropping, the smallest first."""
+    configured = tuple(name for name, value in (("commit_s", commit_s), ("block_s", block_s)) if value is not None)
+    yield from ((), *((name,) for name in configured), configured)
 
 
-def _exceeds_gateway(one: Round, channel: Channel) -> bool:
-    """Whether more transactions were under way than the gateway takes, by Little's law."""
-    return one.rate * (one.mean_latency_s or 0.0) > NEAR * channel.gateway_limit
+def _exceeds_gateway(round_: Round, channel: Channel) -> bool:
+    """Return True if, by Little's law, *round_* had more transactions in flight than the gateway allows."""
+    return round_.rate * (round_.mean_latency_s or 0.0) > NEAR * channel.gateway_limit
 
 
 def _contradiction(peers: _Peers, limit: Limit, rate: float, scale: float) -> Contradiction:
+    """Return the Model field behind *limit*, with a fix that would allow *rate* at this cost *scale*."""
     if limit.stage == GATEWAY:
 
-        def is_too_low(most: float) -> bool:
-            return peers.stating(gateway_limit=int(most)).limit(GATEWAY, scale).rate < rate
+        def is_too_low(gateway_limit: float) -> bool:
+            return peers.stating(gateway_limit=int(gateway_limit)).limit(GATEWAY, scale).rate < rate
 
-        least = math.floor(_last(is_too_low, 1, 1e7) + 1.01)
-        remedy = f"set gatewayLimit to at least {least} as on your peers, or to 0 if clients use no gateway"
+        min_limit = math.floor(_last(is_too_low, 1, 1e7) + 1.01)
+        remedy = f"set gatewayLimit to at least {min_limit} as on your peers, or to 0 if clients use no gateway"
         return Contradiction(field="gatewayLimit", limit=limit, remedy=remedy)
     if limit.stage == "ordering":
         remedy = f"set costs.order: {_rounded_down(1000 / rate, 2):g}ms or less"
@@ -482,7 +526,10 @@ def _contradiction(peers: _Peers, limit: Limit, rate: float, scale: float) -> Co
 
 
 def _last(holds: Callable[[float], bool], low: float, high: float) -> float:
-    """The highest value between *low* and *high* that *holds*, where all lower ones do."""
+    """Bisect for the highest value from *low* to *high* for which *holds* is true.
+
+    It must be true for all lower values.
+    """
     for _ in range(HALVINGS):
         middle = math.sqrt(low * high)
         low, high = (middle, high) if holds(middle) else (low, middle)
@@ -490,5 +537,5 @@ def _last(holds: Callable[[float], bool], low: float, high: float) -> float:
 
 
 def _rounded_down(value: float, digits: int) -> float:
-    """As it is printed, so that the line in a model gives the same answer."""
+    """Round *value* down to *digits* significant digits, so that the printed value reproduces the result in a Model."""
     return float(Context(prec=digits, rounding=ROUND_FLOOR).create_decimal(repr(value)))

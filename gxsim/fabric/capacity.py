@@ -1,4 +1,7 @@
-"""How many commands a second each stage of a channel can take, in closed form, and what limits it to that."""
+"""Compute the maximum throughput of each stage of a channel in closed form, and its bottleneck.
+
+Tests check each formula against the simulated pipeline. A search by simulation would be slower and give no range.
+"""
 
 import math
 from collections.abc import Callable
@@ -15,16 +18,16 @@ from gxsim.model.spec.ledger import COUCHDB, GATEWAY, GOLEVELDB
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import human_duration
 
-# What limits a channel: each needs another remedy.
+# Kinds of bottleneck. Each needs a different fix.
 SUBMITTER, ENDORSEMENT, ORDER, VALIDATION, DATABASE = "submitter", "endorsement", "order", "validation", "database"
 PROJECTOR = "projector"
-SUBMISSION, COMMIT = "submission", "validation and commit"  # stages
+SUBMISSION, COMMIT = "submission", "validation and commit"  # names of stages
 LEAST_RATE, MOST_RATE, HALVINGS = 1e-6, 1e9, 40
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Limit:
-    """A ``stage`` takes at most ``rate``; ``kind`` is what limits it, and ``cause`` says that with its figures."""
+    """The maximum ``rate`` of one ``stage``, in commands per second. ``kind`` and ``cause`` describe the bottleneck."""
 
     stage: str
     rate: float
@@ -33,7 +36,7 @@ class Limit:
 
 
 def without_faults(channel: Channel) -> Channel:
-    """The channel as it is at the start with every member there, under the leader with the slowest commit."""
+    """Return *channel* frozen at time 0, with every member up and the slowest consensus round that it ever has."""
     return Channel(
         ledger=channel.ledger,
         leader_terms=LeaderTerms.unbroken(float(channel.leader_terms.commit_s.max(initial=0.0))),
@@ -45,19 +48,19 @@ def without_faults(channel: Channel) -> Channel:
 
 
 def scaled(channel: Channel, scale: float) -> Channel:
-    """The channel with peers whose costs are *scale* times the published ones."""
+    """Return *channel* with peer costs that are *scale* times the published ones."""
     costs = replace(channel.ledger.costs, scale=(scale, scale))
     return replace(channel, ledger=replace(channel.ledger, costs=costs))
 
 
 def limits(channel: Channel) -> list[Limit]:
-    """Of all stages of a channel ``without_faults``, the least first."""
+    """Return the limit of every stage of a fault-free *channel*, lowest first."""
     ledger, costs, pace = channel.ledger, channel.ledger.costs, pace_at(channel, 0.0)
-    looks = f"each outbox poll fetches {costs.outbox_batch:,} commands, one every {human_duration(ledger.poll_s)}"
+    polling = f"each outbox poll fetches {costs.outbox_batch:,} commands, one every {human_duration(ledger.poll_s)}"
     ordering = f"the leading orderer takes {human_duration(costs.order_s)} per transaction"
     projecting = f"the projector takes {human_duration(costs.project_s)} per transaction"
     stages = [
-        Limit(stage="outbox", rate=costs.outbox_batch / ledger.poll_s, kind=SUBMITTER, cause=looks),
+        Limit(stage="outbox", rate=costs.outbox_batch / ledger.poll_s, kind=SUBMITTER, cause=polling),
         _submission(channel, pace),
         commit_limit(channel, pace),
         _endorsement(channel, pace),
@@ -71,53 +74,58 @@ def limits(channel: Channel) -> list[Limit]:
 
 
 def commit_latency_s(channel: Channel, pace: Pace, size: float) -> float:
-    """From a proposal until its client hears of the commit of a block of *size*, without any wait."""
+    """Return the time from a proposal to the client's commit notification, for a block of *size* and no queueing."""
     ledger, costs, now_s = channel.ledger, channel.ledger.costs, np.zeros(1)
 
-    def delay_s(way: str) -> float:
-        return float(channel.delay_s(way, now_s)[0])
+    def delay_s(route: str) -> float:
+        return float(channel.delay_s(route, now_s)[0])
 
-    def answer_s(way: str, name: str) -> float:
-        return 2 * delay_s(f"{way}/{name}") + max(channel.endorsement_s, pace.endorsing_s[name])
+    def answer_s(route: str, name: str) -> float:
+        return 2 * delay_s(f"{route}/{name}") + max(channel.endorsement_s, pace.endorsing_s[name])
 
-    own = channel.gateway_organisation if ledger.broadcast == GATEWAY else ""
-    others = [name for name, share in pace.asked.items() if share and name != own]
-    answers_s = [0.0, *sorted(answer_s("relay" if own else "endorse", name) for name in others)]
-    endorsing_s = (answer_s("endorse", own) if own else 0.0) + answers_s[channel.endorsements - bool(own)]
-    ways = ("submit", "forward", f"deliver/{ledger.event_peer}", f"endorse/{channel.gateway_organisation}")
+    gateway_org = channel.gateway_organisation if ledger.broadcast == GATEWAY else ""
+    others = [name for name, share in pace.asked.items() if share and name != gateway_org]
+    answers_s = [0.0, *sorted(answer_s("relay" if gateway_org else "endorse", name) for name in others)]
+    endorsing_s = (answer_s("endorse", gateway_org) if gateway_org else 0.0) + answers_s[
+        channel.endorsements - bool(gateway_org)
+    ]
+    routes = ("submit", "forward", f"deliver/{ledger.event_peer}", f"endorse/{channel.gateway_organisation}")
     ordering_s = costs.order_s + _write_s(channel, size) + float(channel.leader_terms.commit_s.max(initial=0.0))
-    return endorsing_s + sum(map(delay_s, ways)) + ordering_s + pace.peers[ledger.event_peer].latency_s(size)
+    return endorsing_s + sum(map(delay_s, routes)) + ordering_s + pace.peers[ledger.event_peer].latency_s(size)
 
 
 def _waiting_rate(channel: Channel, pace: Pace, count: int, pause_s: float) -> float:
-    """What *count* commands at a time carry, each *pause_s* after a commit: too few for a block wait its timeout."""
+    """Return the throughput of *count* commands in flight, each sent *pause_s* after the previous commit.
+
+    If they are too few to fill a block, every block waits for the batch timeout.
+    """
     size = channel.full_block
     if count < size:
         return count / (pause_s + channel.ledger.batch_timeout_s + commit_latency_s(channel, pace, count))
-    missing = size - count % size  # in the next block, when a commit lets them all go at once
+    missing = size - count % size  # from the next block when a commit releases them
     filling_s = (missing - 1) * max(channel.ledger.costs.order_s, *pace.endorsing_s.values())
     return _rate(count // size * size, pause_s + filling_s + commit_latency_s(channel, pace, size))
 
 
 def longest_open_s(channel: Channel, pace: Pace, rate: float) -> float:
-    """For how long the first command of a block is under way, at an even *rate*."""
+    """Return how long the first command of a block is in flight, at an even *rate*."""
     timeout_s = channel.ledger.batch_timeout_s
     size = min(max(rate * timeout_s, 1.0), channel.full_block)
     return min(timeout_s, (channel.full_block - 1) / rate) + commit_latency_s(channel, pace, size)
 
 
 def refusing_rate(channel: Channel, pace: Pace) -> float:
-    """The even rate from which the gateway is full just before a commit: of that block and all that came since."""
+    """Return the even rate above which the gateway rejects requests. It is fullest just before a commit."""
     return _highest(lambda rate: rate * longest_open_s(channel, pace, rate) <= channel.gateway_limit, MOST_RATE)
 
 
 def needed_peers(channel: Channel, pace: Pace) -> list[str]:
-    """The event peer, and the best one of each organisation that is asked to endorse."""
+    """Return the peers that throughput depends on: the event peer and each endorsing organisation's fastest."""
     return [channel.ledger.event_peer, *(pace.best[name] for name, share in pace.asked.items() if share)]
 
 
 def commit_limit(channel: Channel, pace: Pace) -> Limit:
-    """Of the weakest peer that is needed."""
+    """Return the validation and commit limit of the slowest peer that throughput depends on."""
     rates = {name: _committing(channel, pace.peers[name]) for name in needed_peers(channel, pace)}
     name = min(rates, key=lambda peer: rates[peer][0])
     kind, cause = _peer_cause(channel, pace, name, rates[name][1])
@@ -125,7 +133,10 @@ def commit_limit(channel: Channel, pace: Pace) -> Limit:
 
 
 def _committing(channel: Channel, peer: PeerPace) -> tuple[float, int]:
-    """The rate that a peer keeps up with, and its blocks then: the batch timeout cuts them before they are full."""
+    """Return the highest rate that *peer* sustains, and the block size at that rate.
+
+    The batch timeout may cut blocks before they are full.
+    """
     size, timeout_s = channel.full_block, channel.ledger.batch_timeout_s
     rate = _rate(1, peer.interval_s(size))
     if channel.ledger.waits_for_commit or 1 + rate * timeout_s >= size:
@@ -135,20 +146,25 @@ def _committing(channel: Channel, peer: PeerPace) -> tuple[float, int]:
 
 
 def _highest(holds: Callable[[float], Any], high: float) -> float:
-    """The highest rate up to *high* for which something *holds* that does so for all lower ones."""
-    low = high if holds(high) else LEAST_RATE
-    for _ in range(HALVINGS * (low < high)):
+    """Bisect for the highest rate up to *high* for which *holds* is true. It must be true for all lower rates."""
+    if holds(high):
+        return high
+    low = LEAST_RATE
+    for _ in range(HALVINGS if low < high else 0):
         middle = math.sqrt(low * high)
         low, high = (middle, high) if holds(middle) else (low, middle)
     return low
 
 
 def _peer_cause(channel: Channel, pace: Pace, name: str, size: int) -> tuple[str, str]:
-    """The kind of limit of a peer, and its cause: its CPUs, or the largest part of what it does in a row."""
+    """Return the kind and description of the bottleneck of the peer *name* with blocks of *size*.
+
+    It is either the peer's CPUs or the longest of its sequential steps.
+    """
     ledger, peer = channel.ledger, pace.peers[name]
-    has = peer.resources
+    resources = peer.resources
     if peer.cpu_s + peer.endorsing_s >= peer.interval_s(size):
-        cpus = cpus_text(has.cpus) + (" beside other channels" if has.shares_cpus else "")
+        cpus = cpus_text(resources.cpus) + (" beside other channels" if resources.shares_cpus else "")
         cause = f"{name} has {cpus} and computes for {human_duration(peer.computes_s)} per transaction"
         if host := peer.crowded:
             computes = f"compute {human_duration(pace.computes_s[host.name])} per transaction"
@@ -159,42 +175,50 @@ def _peer_cause(channel: Channel, pace: Pace, name: str, size: int) -> tuple[str
     if ledger.costs.commit_s is not None and size * peer.commit_s >= peer.block_s:
         return VALIDATION, f"costs.commit is {human_duration(peer.commit_s)} per transaction"
     if peer.validation_s(size) > peer.block_s + size * peer.commit_s:
-        at_a_time = min(has.validators, size)
+        at_a_time = min(resources.validators, size)
         return VALIDATION, f"{name} validates {at_a_time} at a time, in {human_duration(peer.validate_s)} each"
     if peer.block_s > size * peer.commit_s:
-        is_far = ledger.state_database == COUCHDB and 2 * COUCHDB_ROUND_TRIPS * has.database_round_trip_s > peer.block_s
-        why = f" because its CouchDB is {human_duration(has.database_round_trip_s)} away" if is_far else ""
+        is_far = (
+            ledger.state_database == COUCHDB
+            and 2 * COUCHDB_ROUND_TRIPS * resources.database_round_trip_s > peer.block_s
+        )
+        why = f" because its CouchDB is {human_duration(resources.database_round_trip_s)} away" if is_far else ""
         return DATABASE, f"{name} takes {human_duration(peer.block_s)} to store each block of {size:,}{why}"
-    is_short = ledger.state_database == COUCHDB and has.database_cpus < channel.fitted.couchdb_cpus
+    is_short = ledger.state_database == COUCHDB and resources.database_cpus < channel.fitted.couchdb_cpus
     database = (ledger.state_database or GOLEVELDB) + (
-        f", which has {cpus_text(has.database_cpus)}" if is_short else ""
+        f", which has {cpus_text(resources.database_cpus)}" if is_short else ""
     )
     return DATABASE, f"{name} takes {human_duration(peer.commit_s)} to commit a transaction to {database}"
 
 
 def _submission(channel: Channel, pace: Pace) -> Limit:
+    """Return the limit of the submitters, which is lower if each waits for its commit."""
     costs = channel.ledger.costs
     rate = _rate(costs.submitters, costs.submit_s)
     cause = f"commands are prepared {costs.submitters:,} at a time, in {human_duration(costs.submit_s)} each"
     if channel.ledger.waits_for_commit and not channel.gateway_fills:
         rate = _waiting_rate(channel, pace, costs.submitters, costs.submit_s)
-        lasts = human_duration(costs.submitters / rate)
-        cause = f"commands are submitted {costs.submitters:,} at a time, and each takes {lasts} until its commit"
+        duration = human_duration(costs.submitters / rate)
+        cause = f"commands are submitted {costs.submitters:,} at a time, and each takes {duration} until its commit"
     return Limit(stage=SUBMISSION, rate=rate, kind=SUBMITTER, cause=cause)
 
 
 def _gateway(channel: Channel, pace: Pace) -> Limit:
-    """With clients that try again; a gateway that holds a whole block then carries more than where it first refuses."""
-    most, rate = channel.gateway_limit, refusing_rate(channel, pace)
-    if most >= channel.full_block:
-        rate = max(rate, _waiting_rate(channel, pace, most, 0.0))
+    """Return the limit of the gateway, assuming that clients retry.
+
+    A gateway that can hold a whole block then sustains more than the rate at which it first rejects requests.
+    """
+    concurrency, rate = channel.gateway_limit, refusing_rate(channel, pace)
+    if concurrency >= channel.full_block:
+        rate = max(rate, _waiting_rate(channel, pace, concurrency, 0.0))
     is_shared = channel.ledger.gateway_limit is None and channel.resources_of(channel.ledger.event_peer).shares_gateway
-    takes = f"it takes {most:,} requests at a time{' beside those of other channels' if is_shared else ''}"
-    cause = f"{takes}, and each waits up to {human_duration(most / rate)} for its commit"
+    takes = f"it takes {concurrency:,} requests at a time{' beside those of other channels' if is_shared else ''}"
+    cause = f"{takes}, and each waits up to {human_duration(concurrency / rate)} for its commit"
     return Limit(stage=GATEWAY, rate=rate, kind=GATEWAY, cause=cause)
 
 
 def _endorsement(channel: Channel, pace: Pace) -> Limit:
+    """Return the endorsement limit of the slowest organisation."""
     name = max(pace.endorsing_s, key=lambda organisation: pace.endorsing_s[organisation])
     if pace.endorsing_s[name] == pace.asked[name] * (channel.endorsement_s / channel.executions) > 0:
         cause = f"{name} executes {channel.executions:,.0f} at a time, in {human_duration(channel.endorsement_s)} each"
@@ -205,6 +229,7 @@ def _endorsement(channel: Channel, pace: Pace) -> Limit:
 
 
 def _consensus(channel: Channel) -> Limit:
+    """Return the limit from the orderers' disk writes and their blocks in flight."""
     size, inflight = channel.full_block, channel.ledger.max_inflight_blocks
     write_s = _write_s(channel, size)
     agreed_s = write_s + float(channel.leader_terms.commit_s.max(initial=0.0))
@@ -216,12 +241,13 @@ def _consensus(channel: Channel) -> Limit:
 
 
 def _write_s(channel: Channel, size: float) -> float:
+    """Return the time that an orderer takes to write a block of *size* transactions."""
     costs = channel.ledger.costs
     return costs.write_s + size * costs.transaction_bytes / costs.write_rate_bytes
 
 
 def cpus_text(count: float) -> str:
-    """So many CPUs, in words."""
+    """Format a CPU count, such as ``2 CPUs``."""
     return f"{count:.3g} CPU{'s' if count > 1 else ''}"
 
 

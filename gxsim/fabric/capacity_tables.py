@@ -1,4 +1,4 @@
-"""Tables of what a channel carries: each of its stages, and the whole, with ranges and what limits them."""
+"""Tables of a channel's capacity, per stage and overall, with ranges and bottlenecks."""
 
 from dataclasses import replace
 
@@ -12,7 +12,7 @@ from gxsim.fabric.saturation import duration_of, measure
 from gxsim.fabric.tables import CHANNEL, GIVEN_BY
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 
-COMMANDS, MOST_LOOKS = 1000, 1_000_000  # a mean latency is taken of so many, unless the outbox is looked at more often
+COMMANDS, MOST_LOOKS = 1000, 1_000_000  # commands for a mean latency, unless that takes more outbox polls
 KINDS = "submitter, gateway, endorsement, order, validation, database or projector"
 LOW = Column("low_per_s", float, "Capacity with peers at the slow end of their range", "At least")
 HIGH = Column("high_per_s", float, "Capacity with peers at the fast end of their range", "At most")
@@ -58,7 +58,7 @@ LEDGER_LIMIT = TableSchema(
 
 
 def stage_capacities(channel: Channel) -> Table:
-    """What each stage can do at most, per second, least first."""
+    """Build the ``ledger_capacity`` table with the maximum rate of each stage, lowest first."""
     channel = without_faults(channel)
     costs = cost_range(channel)
     low, high = ({limit.stage: limit.rate for limit in limits(end)} for end in (costs.slowest, costs.fastest))
@@ -77,12 +77,12 @@ def stage_capacities(channel: Channel) -> Table:
 
 
 def limit_table(channel: Channel, rate: float) -> Table:
-    """The one row of a channel to which *rate* commands come per second."""
+    """Build the one-row ``ledger_limit`` table for *channel*. Latencies are for *rate* commands per second."""
     channel = without_faults(channel)
     ledger, costs = channel.ledger, cost_range(channel)
-    limit, low, high = (limits(one)[0] for one in (channel, costs.slowest, costs.fastest))
+    limit, low, high = (limits(variant)[0] for variant in (channel, costs.slowest, costs.fastest))
     waiting = replace(channel, ledger=replace(ledger, waits_for_commit=True))
-    refusing = refusing_rate(channel, pace_at(channel, 0.0)) if channel.gateway_fills else np.inf
+    rejection_rate = refusing_rate(channel, pace_at(channel, 0.0)) if channel.gateway_fills else np.inf
     row = {
         "channel": ledger.name,
         "per_s": limit.rate,
@@ -96,7 +96,7 @@ def limit_table(channel: Channel, rate: float) -> Table:
         "own_range": costs.is_own,
         "low_latency_s": _latency_s(costs.fastest, rate) if 0 < rate < high.rate else None,
         "high_latency_s": _latency_s(costs.slowest, rate) if 0 < rate < low.rate else None,
-        "refuses_from_per_s": refusing if refusing < limit.rate else None,
+        "refuses_from_per_s": rejection_rate if rejection_rate < limit.rate else None,
         "submitters": ledger.costs.submitters,
         "waiting_per_s": None if ledger.waits_for_commit else limits(waiting)[0].rate,
     }
@@ -104,7 +104,7 @@ def limit_table(channel: Channel, rate: float) -> Table:
 
 
 def _latency_s(channel: Channel, rate: float) -> float | None:
-    """Of commands that come at random, as in a run."""
+    """Simulate random arrivals at *rate* and return the mean commit latency, or None if nothing commits."""
     duration_s = max(duration_of(channel, rate), min(COMMANDS / rate, MOST_LOOKS * channel.ledger.poll_s))
     latency_s = measure(channel, rate, duration_s, rng=np.random.default_rng(0)).latency_s
     return None if np.isnan(latency_s) else latency_s

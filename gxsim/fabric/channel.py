@@ -1,4 +1,4 @@
-"""A channel of Hyperledger Fabric in one run, and the times at which its transactions pass each stage."""
+"""The data model of a Fabric channel in one run, and of the times at which its transactions pass each stage."""
 
 import math
 from collections.abc import Iterator, Mapping
@@ -8,18 +8,17 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.delivery import Orderer
-from gxsim.fabric.fitted import FITTED, Fitted
+from gxsim.fabric.fitted import FITTED, Fitted, Work, work_of
 from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.resources import UNKNOWN, ResourceHistory, Resources, resources_at
-from gxsim.fabric.work import Work, work_of
 from gxsim.model.spec.ledger import GATEWAY, Ledger
 from gxsim.util.kernels.batching import Cutting
 from gxsim.util.kernels.intervals import at
 from gxsim.util.kernels.uptime import ALWAYS, Windows, both, either
 
-EXECUTIONS = 8  # chosen: at a time, of chaincode whose time the model states
-Steps = tuple[NDArray, NDArray]  # (changes,) times, and one-way delays from each on
-# The stages of a transaction: each ends at one of its times, and begins at the one before.
+EXECUTIONS = 8  # assumed concurrency of chaincode whose duration the Model configures
+Steps = tuple[NDArray, NDArray]  # a step function: the times of changes, and the value from each on
+# Each stage of a transaction, with the field that holds its end time. It starts when the previous stage ends.
 STAGES = {
     "outbox": "taken_s",
     "submission": "proposed_s",
@@ -35,16 +34,24 @@ STAGES = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Channel:
-    """One channel of a ledger in one run: when each of its stages is there.
+    """One Fabric channel in one run: when each of its components is available.
 
-    ``outbox`` is when the database of the commands can be read and written. ``peers`` says by Service when a peer
-    answers and can write; one that is not listed always does. ``vanished_s`` says by Service when one went away with
-    its node, so that no connection was closed. ``delays`` has
-    one-way delays of the network by name (``endorse/ORGANISATION``, from the gateway ``relay/ORGANISATION``,
-    ``submit``, ``forward``, ``deliver/PEER``, ``event``) and ``open`` when a message gets through; a way that is not
-    listed has no delay and is always open. ``resources`` says by Service what a peer has to work with.
-    ``sent_to_old_leader`` (changes,) are times, and which share of submissions from each on is acknowledged by a leader
-    that is cut off from the majority, so that they are never ordered.
+    Attributes
+    ----------
+    outbox : Windows
+        When the outbox database can be read and written.
+    peers : mapping of str to Windows
+        When each peer, by Service, responds and can write. A peer that is not listed always does.
+    vanished_s : mapping of str to ndarray
+        When each peer's node failed, which leaves its connections open.
+    delays, open : mapping
+        One-way network delay of each route, and when messages get through. The routes are ``endorse/ORGANISATION``,
+        ``relay/ORGANISATION`` (from the gateway), ``submit``, ``forward``, ``deliver/PEER`` and ``event``. A route
+        that is not listed has no delay and is always open.
+    sent_to_old_leader : StepFunction
+        The fraction of submissions that a partitioned leader acknowledges but never orders.
+    resources : mapping of str to ResourceHistory
+        The resources of each peer over time.
     """
 
     ledger: Ledger
@@ -63,32 +70,32 @@ class Channel:
     fitted: Fitted = FITTED
 
     def resources_of(self, peer: str, time_s: float = 0.0) -> Resources:
-        """What a peer has at *time_s*."""
+        """Return the resources of *peer* at *time_s*, or the defaults if it has no pod."""
         return resources_at(self.resources[peer], time_s) if peer in self.resources else UNKNOWN
 
     def delay_s(self, name: str, at_s: NDArray) -> NDArray:
-        """One way of a message that leaves at *at_s*, by its way: what every hop costs, and the network's delay."""
+        """Return the one-way delay on the route *name* for messages sent at *at_s*, including the cost of a hop."""
         if name not in self.delays:
             return np.full(len(at_s), self.ledger.costs.hop_s)
         return self.ledger.costs.hop_s + at(*self.delays[name], at_s)
 
     def reach(self, name: str) -> Windows:
-        """When messages get through on a way."""
+        """Return the windows in which messages get through on the route *name*."""
         return self.open.get(name, ALWAYS)
 
     @property
     def up(self) -> dict[str, Windows]:
-        """By Service, when each peer of the ledger is there."""
+        """The availability windows of every peer of the ledger, by Service."""
         return {peer: self.peers.get(peer, ALWAYS) for peer in self.ledger.peers}
 
     @property
     def submitting(self) -> Windows:
-        """When commands are submitted: a submitter works, and so does the database in which it reads and marks them."""
+        """The windows in which both a submitter and the outbox database are available."""
         return both(self.submitter, self.outbox)
 
     @property
     def endorsing(self) -> list[Windows]:
-        """By organisation: when a peer of it and the chaincode answer."""
+        """The windows, for each organisation, in which one of its peers and the chaincode are reachable."""
         up = self.up
         return [
             both(both(either([up[peer] for peer in peers]), self.chaincode), self.reach(f"endorse/{organisation}"))
@@ -97,19 +104,22 @@ class Channel:
 
     @property
     def endorsements(self) -> int:
-        """How many organisations must endorse."""
+        """The number of organisations that must endorse a transaction."""
         return self.ledger.endorsements
 
     @property
     def gateway_organisation(self) -> str:
-        """That of the event peer, which is taken for the clients' gateway; empty if that does not endorse."""
+        """The organisation of the event peer, which is assumed to be the clients' gateway.
+
+        Empty if it does not endorse.
+        """
         return self.ledger.peers[self.ledger.event_peer]
 
     @property
     def gateway_limit(self) -> int:
-        """Requests that the gateway takes at a time; 0: any number.
+        """The maximum number of concurrent requests at the gateway, or 0 for no limit.
 
-        A client that waits for the status of a commit is one of them (internal/peer/node/grpc_limiters.go).
+        A client that waits for a commit status counts as one (internal/peer/node/grpc_limiters.go).
         """
         ledger = self.ledger
         if ledger.gateway_limit is not None:
@@ -118,43 +128,43 @@ class Channel:
 
     @property
     def most_under_way(self) -> int:
-        """Commands between proposal and commit; 0: any number."""
-        limits = (self.gateway_limit, self.ledger.waits_for_commit * self.ledger.costs.submitters)
+        """The maximum number of commands between proposal and commit, or 0 for no limit."""
+        limits = (self.gateway_limit, self.ledger.costs.submitters if self.ledger.waits_for_commit else 0)
         return min(filter(None, limits), default=0)
 
     @property
     def gateway_fills(self) -> bool:
-        """Whether more commands can come than the gateway takes."""
+        """Whether more commands can be in flight than the gateway accepts."""
         is_within = self.ledger.waits_for_commit and self.ledger.costs.submitters <= self.gateway_limit
         return self.gateway_limit > 0 and not is_within
 
     @property
     def executions(self) -> float:
-        """Of chaincode at a time in one organisation; inf where only CPUs limit them."""
+        """The maximum number of concurrent chaincode executions per organisation, or inf if only CPUs limit them."""
         costs = self.ledger.costs
         return costs.endorse_servers or (math.inf if costs.endorse_s is None else EXECUTIONS)
 
     @property
     def work(self) -> Work:
-        """What a transaction and a block are for a peer, in the middle of what the model says of their scale."""
+        """A peer's cost per transaction and block, at the geometric mean of ``costs.scale``."""
         low, high = self.ledger.costs.scale or (1.0, 1.0)
         return work_of(self.ledger, self.fitted, math.sqrt(low * high))
 
     @property
     def endorsement_s(self) -> float:
-        """What an idle peer takes to answer a proposal."""
-        stated_s = self.ledger.costs.endorse_s
-        return self.work.endorse_s if stated_s is None else stated_s
+        """The time that an idle peer takes to answer a proposal."""
+        configured_s = self.ledger.costs.endorse_s
+        return self.work.endorse_s if configured_s is None else configured_s
 
     @property
     def full_block(self) -> int:
-        """Transactions in a block that is cut by their count or their bytes."""
+        """The number of transactions in a block that is cut by count or size."""
         ledger = self.ledger
         return min(ledger.max_message_count, max(1, ledger.preferred_max_bytes // ledger.costs.transaction_bytes))
 
     @property
     def cutting(self) -> Cutting:
-        """The rules of the block cutter."""
+        """The configuration of the orderers' block cutter."""
         ledger = self.ledger
         return Cutting(
             batch_timeout_s=ledger.batch_timeout_s,
@@ -170,14 +180,14 @@ class Channel:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Passage:
-    """Transactions that got into blocks in one span of time, in their order there; (transactions,) times, and blocks.
+    """The transactions that entered blocks in one time span, in block order. Arrays have one entry per transaction.
 
-    ``attempts`` counts submissions. ``acknowledged_s`` is the first answer of an orderer, which does not mean ordered.
-    Those that are ``again`` are in a block already, because their client did not wait. Those that are not ``valid`` are
-    in the block, but what they read had changed, or they are the same envelope again.
+    ``attempts`` counts submissions. ``acknowledged_s`` is an orderer's first response, which does not guarantee
+    ordering. ``again`` marks resubmissions of a command that is already in a block. ``valid`` is False after an MVCC
+    read conflict and for a duplicate envelope.
 
-    ``left_outbox_s`` has the first acknowledgement of each command that was submitted in the span, in a block or not.
-    The span ends at ``until_s``; no later passage has an earlier ``left_outbox_s``, block or commit.
+    ``left_outbox_s`` has the first acknowledgement of each command submitted in the span, whether or not it is in a
+    block. The span ends at ``until_s``, and no later span has an earlier acknowledgement, block or commit.
     """
 
     created_s: NDArray
@@ -194,17 +204,17 @@ class Passage:
     attempts: NDArray
     again: NDArray
     valid: NDArray
-    block_s: NDArray  # (blocks,) committed by the orderers
-    block_transactions: NDArray  # (blocks,)
-    peer_s: NDArray  # (peers, blocks) committed by each peer, in the order of the ledger's peers
+    block_s: NDArray  # per block: when the orderers committed it
+    block_transactions: NDArray  # per block
+    peer_s: NDArray  # shape (peers, blocks): when each peer committed it, in the ledger's peer order
     lost: int
-    refused: int  # by a full gateway, at first
+    refused: int  # rejected at first by a full gateway
     until_s: float
     left_outbox_s: NDArray
 
 
 def poisson(rate: float, horizon_s: float, rng: np.random.Generator, chunk: int = 250_000) -> Iterator[NDArray]:
-    """Sorted arrival times at *rate* up to *horizon_s*, in chunks; none at rate 0."""
+    """Yield sorted Poisson arrival times at *rate* per second up to *horizon_s*, in chunks of at most *chunk*."""
     now_s = 0.0
     while now_s < horizon_s and rate > 0:
         times_s = now_s + np.cumsum(rng.exponential(1 / rate, chunk))

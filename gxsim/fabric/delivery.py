@@ -1,4 +1,4 @@
-"""How blocks reach peers: streams from orderers to the peers that lead, and gossip to the others."""
+"""Model how blocks reach peers: Deliver streams from orderers to leader peers, and gossip to the others."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -13,23 +13,24 @@ from gxsim.util.kernels.uptime import ALWAYS, Windows, both, next_up, within
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Orderer:
-    """When an orderer serves; at ``vanished_s`` its node went away or was cut off, and no stream was closed."""
+    """The windows in which an orderer is ``up``, and the times at which it failed without closing its streams."""
 
     up: Windows
     vanished_s: NDArray
 
     @classmethod
     def always(cls) -> "Orderer":
+        """Create an orderer that never fails."""
         return cls(up=ALWAYS, vanished_s=np.empty(0))
 
 
 def pulling(ledger: Ledger, up: Mapping[str, Windows]) -> dict[str, Windows]:
-    """By peer: when it is one that gets blocks from orderers, for itself or for its organisation."""
+    """Return, by peer, the windows in which it pulls blocks from the orderers. *up* has each peer's availability."""
     if ledger.leader_peers == EVERY:
         return {peer: up[peer] for peer in ledger.peers}
     pulls = {peer: np.empty((0, 2)) for peer in ledger.peers}
     for organisation in dict.fromkeys(ledger.peers.values()):
-        peers = [peer for peer, of in ledger.peers.items() if of == organisation]
+        peers = [peer for peer, peer_organisation in ledger.peers.items() if peer_organisation == organisation]
         if ledger.leader_peers == ELECTED:
             pulls |= elected(peers, up, ledger.patience)
         else:
@@ -38,20 +39,23 @@ def pulling(ledger: Ledger, up: Mapping[str, Windows]) -> dict[str, Windows]:
 
 
 def elected(peers: Sequence[str], up: Mapping[str, Windows], patience: LedgerPatience) -> dict[str, Windows]:
-    """By peer of one organisation: when it leads. A dead leader is missed first, then the next one up takes over."""
-    takes_s = patience.leader_alive_s + patience.leader_election_s
+    """Return the windows in which each of one organisation's *peers* is its elected gossip leader.
+
+    After a leader fails, the first peer that is up takes over once the failure is detected and an election has run.
+    """
+    failover_s = patience.leader_alive_s + patience.leader_election_s
     edges = sorted({float(start) for peer in peers for start in up[peer][:, 0]})
     leader_terms: dict[str, list[tuple[float, float]]] = {peer: [] for peer in peers}
     now_s = edges[0] if edges else np.inf
     while now_s < np.inf:
         leader = next((peer for peer in peers if within(np.array([now_s]), up[peer])[0]), None)
-        if leader is None:  # no peer is up; the next to come back waits as long before it leads
+        if leader is None:  # no peer is up; the next to return also needs an election
             later = [start for start in edges if start > now_s]
-            now_s = later[0] + takes_s if later else np.inf
+            now_s = later[0] + failover_s if later else np.inf
             continue
         end_s = _end(up[leader], now_s)
         leader_terms[leader].append((now_s, end_s))
-        now_s = end_s + takes_s
+        now_s = end_s + failover_s
     return {peer: np.array(rows, float).reshape(-1, 2) for peer, rows in leader_terms.items()}
 
 
@@ -62,14 +66,15 @@ def streams(
     patience: LedgerPatience,
     rng: np.random.Generator,
 ) -> Windows:
-    """When a peer is connected to an orderer that has blocks for it.
+    """Return the windows within *pulls* in which a peer is connected to an orderer that can deliver blocks.
 
-    It asks one at random, and after each failure it pauses longer. One that vanished lets it wait; one that ended on a
-    live node refuses at once (internal/pkg/comm/config.go, FailOnNonTempDialError), as does one without a leader.
-    The stream breaks when the orderer stops or loses its leader, and hangs while the orderer's node is gone.
+    The peer picks orderers at random, with exponential backoff. A connection to a failed node times out. A stopped
+    orderer on a running node refuses it at once (internal/pkg/comm/config.go, FailOnNonTempDialError), as does one
+    without a leader (outside *accepting*). A stream breaks when its orderer stops or loses its leader, and hangs while
+    the orderer's node is down.
     """
-    serving = [both(one.up, accepting) for one in orderers]
-    unanswered = [silent(one.up, one.vanished_s) for one in orderers]
+    serving = [both(orderer.up, accepting) for orderer in orderers]
+    unanswered = [silent(orderer.up, orderer.vanished_s) for orderer in orderers]
     last_s = max((float(end) for windows in serving for end in windows[:, 1]), default=-np.inf)
     connected: list[tuple[float, float]] = []
     for from_s, to_s in pulls:
@@ -90,54 +95,62 @@ def streams(
 
 
 def _noticed(orderer: Orderer, end_s: float, patience: LedgerPatience) -> float:
-    """When a peer sees that its stream is broken: at once, or after the keepalive, at the latest when it returns."""
+    """Return when a peer detects that its stream to *orderer* ended at *end_s*.
+
+    That is at once, unless the node failed. Then it takes the keepalive timeout, or until the orderer returns.
+    """
     if end_s not in orderer.vanished_s:
         return end_s
-    back = orderer.up[:, 0]
-    returns_s = back[back > end_s]
+    starts_s = orderer.up[:, 0]
+    returns_s = starts_s[starts_s > end_s]
     return min(end_s + patience.keepalive_s, float(returns_s[0]) if len(returns_s) else np.inf)
 
 
 def _end(windows: Windows, time_s: float) -> float:
-    """The end of the window that holds at *time_s*."""
+    """Return the end of the window that contains *time_s*."""
     return float(windows[np.searchsorted(windows[:, 0], time_s, side="right") - 1, 1])
 
 
 def passed_on(received_s: Sequence[NDArray], up: Sequence[Windows], to: Windows, delay_s: float) -> NDArray:
-    """(blocks,) when the first of several peers that were up hands each block on to one that is up; inf if none."""
+    """Return when gossip first pushes each block to a peer that is up during *to*, or inf if it never does.
+
+    *received_s* and *up* give the block arrival times and availability of each source peer.
+    """
     best_s = np.full(len(received_s[0]), np.inf)
     for times_s, windows in zip(received_s, up, strict=True):
-        there_s = times_s + delay_s
-        handed = within(times_s, windows) & within(there_s, to)
-        best_s = np.minimum(best_s, np.where(handed, there_s, np.inf))
+        arrival_s = times_s + delay_s
+        is_delivered = within(times_s, windows) & within(arrival_s, to)
+        best_s = np.minimum(best_s, np.where(is_delivered, arrival_s, np.inf))
     return best_s
 
 
 def pulled(received_s: NDArray, source: Windows, to: Windows, ledger: Ledger) -> NDArray:
-    """(blocks,) when a peer gets each block from the few recent ones in the memory of another; inf if it is too late.
+    """Return when a peer that is up during *to* pulls each block from another's gossip cache, or inf if it is evicted
+    first.
 
-    Blocks after the last of *received_s* are taken to follow at the mean interval, or at the batch time-out.
+    *received_s* and *source* give the other peer's block arrivals and availability. Later blocks are assumed to follow
+    at the mean interval, or else at the batch timeout.
     """
     patience, known_s = ledger.patience, received_s[np.isfinite(received_s)]
     interval_s = float(np.diff(known_s).mean()) if len(known_s) > 1 else ledger.batch_timeout_s
     later_s = received_s[-1] + interval_s * np.arange(1, min(patience.recent_blocks, len(received_s)) + 1)
     later_s += interval_s * max(patience.recent_blocks - len(received_s), 0)
     dropped_s = np.concatenate([received_s[patience.recent_blocks :], later_s])
-    asked_s = fetched([received_s], [source], to, patience.pull_s)
-    return np.where(asked_s < dropped_s, asked_s, np.inf)
+    fetched_s = fetched([received_s], [source], to, patience.pull_s)
+    return np.where(fetched_s < dropped_s, fetched_s, np.inf)
 
 
-def fetched(kept_s: Sequence[NDArray], sources: Sequence[Windows], to: Windows, period_s: float) -> NDArray:
-    """(blocks,) when a peer that looks every *period_s* gets each block from another one that keeps it; inf if never.
+def fetched(available_s: Sequence[NDArray], sources: Sequence[Windows], to: Windows, period_s: float) -> NDArray:
+    """Return when a peer that polls every *period_s* during *to* gets each block from another peer, or inf if never.
 
-    *kept_s* is (peers, blocks), when each of the others has committed it.
+    *available_s* and *sources* give, for each other peer, when it has each block and when it is up.
     """
-    best_s = np.full(len(kept_s[0]), np.inf)
-    for times_s, windows in zip(kept_s, sources, strict=True):
+    best_s = np.full(len(available_s[0]), np.inf)
+    for times_s, windows in zip(available_s, sources, strict=True):
         together = both(windows, to)
         if len(together) == 0:
             continue
         ready_s = next_up(times_s, together)
-        look_s = np.ceil(ready_s / period_s) * period_s
-        best_s = np.minimum(best_s, next_up(look_s, together))
+        poll_s = np.ceil(ready_s / period_s) * period_s
+        best_s = np.minimum(best_s, next_up(poll_s, together))
     return best_s

@@ -1,4 +1,4 @@
-"""Proposals at the organisations that the policy needs: the gateway's own first, then the others side by side."""
+"""Simulate endorsement: the gateway's organisation first, then in parallel the others that the policy requires."""
 
 import numpy as np
 from numpy.typing import NDArray
@@ -12,23 +12,27 @@ from gxsim.traffic.vectorized.servers import Servers
 from gxsim.util.kernels.intervals import at, running_max
 from gxsim.util.kernels.uptime import Windows, both, window_end, windows_of
 
-BLOCKS_AHEAD = 2  # chosen: an organisation endorses so many that its peers have not had the time for yet
+BLOCKS_AHEAD = 2  # assumed number of blocks by which endorsement may run ahead of an organisation's peers
 
 
 class _Queue:
+    """A single FIFO server that works only within *windows*."""
+
     def __init__(self, windows: Windows):
         self.server, self.done_s = Servers(windows), -np.inf
 
     def work(self, interval_s: float, arrival_s: NDArray, amounts: NDArray) -> NDArray:
+        """Return the completion time of each arrival, which takes *interval_s* times its amount."""
         done_s = self.server.pass_through(arrival_s, interval_s * amounts)
         self.done_s = float(done_s[-1])
         return done_s
 
 
 class Organisation:
-    """It gets all proposals, and spends on each what the share that it is ``asked`` for comes to.
+    """The endorsement queue of one organisation.
 
-    A proposal is answered when it has had its turn, and when the peers have been able to keep up with it.
+    Every proposal passes through it and costs the organisation's average share of the work. A proposal is answered once
+    it has been processed and the peers have kept up with the blocks.
     """
 
     def __init__(self, channel: Channel, paces: Paces, name: str, answering: Windows):
@@ -42,10 +46,14 @@ class Organisation:
         self.ahead_s = BLOCKS_AHEAD * channel.full_block * np.array(blocks_s)
         event_s = [pace.peers[channel.ledger.event_peer].interval_s(channel.full_block) for pace in paces.paces]
         is_bounded = 0 < channel.most_under_way <= BLOCKS_AHEAD * channel.full_block
-        self.keeps_up = is_bounded and bool(np.less_equal(blocks_s, event_s).all())  # the event peer holds all back
+        # the event peer already throttles everything
+        self.keeps_up = is_bounded and bool(np.less_equal(blocks_s, event_s).all())
 
     def answered_s(self, arrival_s: NDArray) -> NDArray:
-        """(proposals,) of those that arrive in order; what it is not asked for is answered once it is asked again."""
+        """Return the response time of each proposal, given sorted arrivals.
+
+        While the organisation is not asked to endorse, its responses wait until it is asked again.
+        """
         amounts, rest_s = at(self.times_s, self.is_asked, arrival_s, 0.0), at(self.times_s, self.rest_s, arrival_s)
         turn_s = through_periods(self.turns, self.turn_periods, arrival_s, amounts) + rest_s
         if self.keeps_up:
@@ -55,10 +63,10 @@ class Organisation:
 
 
 class Endorsers:
-    """The organisations of a channel at work.
+    """Collects the endorsements for a channel's proposals.
 
-    Source of the order: planFromFirstEndorser in internal/pkg/gateway/endorse.go. A client without a gateway asks all
-    at once.
+    The order follows planFromFirstEndorser in internal/pkg/gateway/endorse.go. A client without a gateway asks all
+    organisations at once.
     """
 
     def __init__(self, channel: Channel, paces: Paces, rng: np.random.Generator):
@@ -77,26 +85,32 @@ class Endorsers:
         ]
 
     def endorsed_s(self, proposed_s: NDArray) -> NDArray:
-        """(proposals,) when enough organisations have answered those that are sent in order at *proposed_s*."""
-        channel, own = self.channel, self.channel.gateway_organisation
-        sent_s, answers_s, way = self._past_vanished_peers(proposed_s), [], "endorse"
-        if own and channel.ledger.broadcast == GATEWAY:
-            answers_s.append(self._answered_s(own, way, sent_s))
-            sent_s, way = np.minimum(answers_s[0], window_end(sent_s, self.organisations[own].asked)), "relay"
-        others = [name for name in self.organisations if name != own or not answers_s]
-        answers_s += [self._answered_s(name, way, sent_s) for name in others]
+        """Return when enough organisations have endorsed each proposal, given the sorted send times."""
+        channel, gateway_org = self.channel, self.channel.gateway_organisation
+        sent_s, answers_s, route = self._past_vanished_peers(proposed_s), [], "endorse"
+        if gateway_org and channel.ledger.broadcast == GATEWAY:
+            answers_s.append(self._answered_s(gateway_org, route, sent_s))
+            sent_s, route = np.minimum(answers_s[0], window_end(sent_s, self.organisations[gateway_org].asked)), "relay"
+        others = [name for name in self.organisations if name != gateway_org or not answers_s]
+        answers_s += [self._answered_s(name, route, sent_s) for name in others]
         if channel.endorsements == len(answers_s):
             return np.maximum.reduce(answers_s)
         return np.sort(answers_s, axis=0)[channel.endorsements - 1]
 
-    def _answered_s(self, organisation: str, way: str, sent_s: NDArray) -> NDArray:
-        delay_s = self.channel.delay_s(f"{way}/{organisation}", sent_s)
+    def _answered_s(self, organisation: str, route: str, sent_s: NDArray) -> NDArray:
+        """Return when the responses of *organisation* arrive, including the round trip on *route*."""
+        delay_s = self.channel.delay_s(f"{route}/{organisation}", sent_s)
         return self.organisations[organisation].answered_s(running_max(sent_s + delay_s)) + delay_s
 
     def _past_vanished_peers(self, proposed_s: NDArray) -> NDArray:
-        """When proposals go to peers that answer; each organisation is asked as often as the policy needs it."""
-        asked, sent_s = self.channel.endorsements / len(self.callees), proposed_s
+        """Return the send times of proposals after any timeouts on peers whose node has failed.
+
+        Each organisation is asked as often as the policy requires on average.
+        """
+        ask_probability, sent_s = self.channel.endorsements / len(self.callees), proposed_s
         for peers in self.callees:
             if peers.may_hang(proposed_s):
-                sent_s = np.maximum(sent_s, peers.passed_s(proposed_s, self.rng.random(len(proposed_s)) / asked))
+                sent_s = np.maximum(
+                    sent_s, peers.passed_s(proposed_s, self.rng.random(len(proposed_s)) / ask_probability)
+                )
         return sent_s

@@ -1,14 +1,20 @@
-"""The costs of a peer of Fabric 2 as fitted to published measurements; ``benchmarks/fit_ledger.py`` gives them."""
+"""The costs of a Fabric 2 peer, fitted to published benchmarks, and the work that they imply for a ledger.
+
+``benchmarks/fit_ledger.py`` produces the constants. ``near_spread`` is the 95% quantile of the fit's error in capacity.
+``far_spread`` is the same quantile for a source that is held out of the fit.
+"""
 
 from dataclasses import dataclass
+
+from gxsim.model.spec.ledger import CACHED, COUCHDB, Ledger
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fitted:
-    """Seconds of one logical CPU for a transaction, unless the name says block; bytes are those of the transaction.
+    """Peer costs in seconds of one logical CPU, per transaction unless the name says block.
 
-    For CouchDB they are those of its values alone. The spreads are factors by which the costs of a network may be
-    higher or lower: of one that is like those measured, and of one that is not.
+    Per-byte costs apply to the whole transaction, and for CouchDB to its values only. The spreads are factors by which
+    a network's costs may differ: ``near_spread`` if it resembles the benchmarks, otherwise ``far_spread``.
     """
 
     endorse_s: float
@@ -19,13 +25,13 @@ class Fitted:
     commit_s: float
     commit_s_per_key: float
     commit_s_per_byte: float
-    couchdb_s: float  # what CouchDB takes longer than goleveldb
+    couchdb_s: float  # in addition to goleveldb
     couchdb_s_per_key: float
     couchdb_s_per_byte: float
     couchdb_block_s: float
-    couchdb_cpus: float  # that it keeps busy meanwhile; with fewer it takes longer
+    couchdb_cpus: float  # CPUs that CouchDB keeps busy; with fewer it is slower
     block_s: float  # with an SSD
-    cached_block_s: float  # with a write cache before it
+    cached_block_s: float  # with a write cache in front of the disk
     near_spread: float
     far_spread: float
 
@@ -49,3 +55,45 @@ FITTED = Fitted(
     near_spread=1.5,
     far_spread=2.1,
 )
+
+
+ENVELOPE_BYTES = 4096  # a transaction without values: certificates and signatures, which CouchDB does not store
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Work:
+    """A peer's time per transaction to endorse, validate (in parallel), commit (serially) and write to CouchDB.
+
+    ``configured_s`` is a serial time from the Model that replaces the last three. ``block_s`` is the time per block.
+    """
+
+    endorse_s: float
+    validate_s: float = 0.0
+    commit_s: float = 0.0
+    database_s: float = 0.0
+    stated_s: float = 0.0
+    block_s: float
+
+
+def work_of(ledger: Ledger, fitted: Fitted, scale: float) -> Work:
+    """Compute a peer's work for *ledger* from its configured costs, or else from the *fitted* costs times *scale*."""
+    costs, size_bytes, keys = ledger.costs, ledger.costs.transaction_bytes, ledger.keys_written
+    has_couchdb = ledger.state_database == COUCHDB
+    endorse_s = scale * (fitted.endorse_s + fitted.endorse_s_per_byte * size_bytes)
+    if costs.block_s is None:
+        disk_s = fitted.cached_block_s if ledger.peer_disk == CACHED else fitted.block_s
+        block_s = scale * (disk_s + fitted.couchdb_block_s if has_couchdb else disk_s)
+    else:
+        block_s = costs.block_s
+    if costs.commit_s is not None:
+        return Work(endorse_s=endorse_s, stated_s=costs.commit_s, block_s=block_s)
+    signatures_s = fitted.validate_s + fitted.validate_s_per_endorsement * ledger.endorsements
+    value_bytes = max(0, size_bytes - ENVELOPE_BYTES)
+    couchdb_s = fitted.couchdb_s + fitted.couchdb_s_per_key * keys + fitted.couchdb_s_per_byte * value_bytes
+    return Work(
+        endorse_s=endorse_s,
+        validate_s=scale * (signatures_s + fitted.validate_s_per_byte * size_bytes),
+        commit_s=scale * (fitted.commit_s + fitted.commit_s_per_key * keys + fitted.commit_s_per_byte * size_bytes),
+        database_s=scale * couchdb_s if has_couchdb else 0.0,
+        block_s=block_s,
+    )

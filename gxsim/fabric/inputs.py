@@ -1,4 +1,4 @@
-"""The inputs that decide the figures of a channel and that gxsim cannot check: its rate of writes and its costs."""
+"""Report the inputs that determine a channel's results but that gxsim cannot verify: its write rate and costs."""
 
 from collections.abc import Sequence
 from dataclasses import fields
@@ -30,7 +30,7 @@ LEDGER_INPUTS = TableSchema(
 
 
 def input_table(model: Model, ledgers: Sequence[Ledger]) -> Table:
-    """One row per channel: what its figures assume."""
+    """Build the ``ledger_inputs`` table, with one row of assumptions per channel."""
     return LEDGER_INPUTS.table(
         {
             "channel": ledger.name,
@@ -44,26 +44,29 @@ def input_table(model: Model, ledgers: Sequence[Ledger]) -> Table:
 
 
 def default_costs(costs: LedgerCosts) -> list[str]:
-    """The names in a file of the costs that have their default values."""
-    of_stages = [field for field in fields(costs) if field.name != "scale"]
-    return [file_name(field.name) for field in of_stages if getattr(costs, field.name) == field.default]
+    """Return the Model field names of the *costs* that are at their defaults."""
+    stage_fields = [field for field in fields(costs) if field.name != "scale"]
+    return [file_name(field.name) for field in stage_fields if getattr(costs, field.name) == field.default]
 
 
 def _source(model: Model, ledger: Ledger) -> str:
+    """Return the source that the Model gives for the write rate of *ledger*."""
     if ledger.rate is not None:
         return ledger.source
     return "; ".join(dict.fromkeys(population.source for population in model.populations))
 
 
 def _contradiction(model: Model, ledger: Ledger) -> dict[str, Any]:
-    """The first growth in a namespace of the channel's peers that is too slow or too fast for the writes there."""
+    """Return the table cells for the first data growth, in a peer's namespace, that is inconsistent with the write
+    rate.
+    """
     for growth in model.growth:
         if growth.namespace not in _namespaces(ledger) or not growth.per_day_bytes[1]:
             continue
-        least_bytes, most_bytes = growth.per_write_bytes or (0, 0)
-        if not least_bytes:
+        min_bytes, max_bytes = growth.per_write_bytes or (0, 0)
+        if not min_bytes:
             continue
-        low, high = growth.per_day_bytes[0] / most_bytes / DAY_S, growth.per_day_bytes[1] / least_bytes / DAY_S
+        low, high = growth.per_day_bytes[0] / max_bytes / DAY_S, growth.per_day_bytes[1] / min_bytes / DAY_S
         rate = sum(write_rate(model, other) for other in model.ledgers if growth.namespace in _namespaces(other))
         if not low <= rate <= high:
             return {"contradicted_by": growth.name, "growth_low_per_s": low, "growth_high_per_s": high}

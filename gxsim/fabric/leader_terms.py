@@ -1,4 +1,4 @@
-"""Which leader orders a channel's transactions, and when: from the moment a leader commits to its loss."""
+"""The terms in which a Raft leader orders a channel's transactions, from its first commit to its failure."""
 
 from dataclasses import dataclass
 
@@ -12,11 +12,11 @@ from gxsim.util.kernels.uptime import Windows
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeaderTerms:
-    """(terms,) which leader orders, and when: from the moment a leader commits to its loss.
+    """The leader terms of the ordering service, with one entry per term in each of the first four arrays.
 
-    ``noticed_s`` is when the orderers stop believing in the lost leader. ``commit_s`` is what a block takes from the
-    leader's disk to a majority from each of ``commit_from_s`` (changes,) on: members come, go and are delayed within
-    one term.
+    ``noticed_s`` is when the other orderers detect the leader's failure. ``commit_s`` is the time for a block to get
+    from the leader's disk to a quorum, from each time in ``commit_from_s`` on. It can change within a term, as members
+    fail, return or are delayed.
     """
 
     from_s: NDArray
@@ -28,12 +28,12 @@ class LeaderTerms:
 
     @classmethod
     def unbroken(cls, commit_s: float) -> "LeaderTerms":
-        """One leader for ever."""
+        """Create a single term that never ends, in which each commit takes *commit_s*."""
         return cls.of([(-np.inf, np.inf, np.inf)], commit_s)
 
     @classmethod
     def of(cls, leader_terms: list[tuple[float, float, float]], commit_s: float) -> "LeaderTerms":
-        """Terms by from, to and noticed, one leader after the other; every commit takes as long."""
+        """Create terms from (start, end, detection) times, each with a new leader. Every commit takes *commit_s*."""
         from_s, to_s, noticed_s = np.array(leader_terms, float).reshape(-1, 3).T
         return cls(
             from_s=from_s,
@@ -46,47 +46,49 @@ class LeaderTerms:
 
     @property
     def accepting(self) -> Windows:
-        """When a submission is not refused at once: from a leader's first commit until its loss is noticed."""
-        last = np.append(self.from_s[1:], np.inf)
-        return np.column_stack([self.from_s, np.minimum(self.noticed_s, last)])
+        """The windows in which submissions are not rejected: from a term's start until its failure is detected."""
+        next_start_s = np.append(self.from_s[1:], np.inf)
+        return np.column_stack([self.from_s, np.minimum(self.noticed_s, next_start_s)])
 
     @property
     def orphaned(self) -> Windows:
-        """When followers forward to a leader that is lost, until that is noticed."""
-        last = np.append(self.from_s[1:], np.inf)
-        return np.column_stack([self.to_s, np.minimum(self.noticed_s, last)])
+        """The windows in which followers still forward to a leader that has failed."""
+        next_start_s = np.append(self.from_s[1:], np.inf)
+        return np.column_stack([self.to_s, np.minimum(self.noticed_s, next_start_s)])
 
     def following(self, time_s: NDArray) -> NDArray:
-        """The next beginning of a term after each time; inf when there is none."""
+        """Return the start of the next term after each of *time_s*, or inf if there is none."""
         return np.append(self.from_s, np.inf)[np.searchsorted(self.from_s, time_s, side="right")]
 
     def reached(self, time_s: NDArray) -> NDArray[np.bool_]:
-        """Whether there is a leader that orders."""
+        """Return a mask of the times in *time_s* at which a leader is ordering."""
         return time_s < at(self.from_s, self.to_s, time_s, -np.inf)
 
 
 def leader_terms_of(history: LeaderHistory) -> LeaderTerms:
-    """The stretches of a group's history in which it ordered, each under one leader in one term."""
-    who = np.where(history.writable, history.leader, -1)
-    starts = np.flatnonzero((who >= 0) & ((np.diff(who, prepend=-2) != 0) | (np.diff(history.term, prepend=-1) != 0)))
+    """Extract from *history* the periods in which the group accepted writes under one leader and one Raft term."""
+    leader = np.where(history.writable, history.leader, -1)
+    starts = np.flatnonzero(
+        (leader >= 0) & ((np.diff(leader, prepend=-2) != 0) | (np.diff(history.term, prepend=-1) != 0))
+    )
     if len(starts) == 0:
         return LeaderTerms.of([(np.inf, np.inf, np.inf)], 0.0)
     times_s = np.append(history.times_s, np.inf)
-    ends, doubts = [], []
+    ends, noticed_s = [], []
     for start in starts:
-        changed = np.flatnonzero((who[start:] != who[start]) | (history.term[start:] != history.term[start]))
-        end = start + int(changed[0]) if len(changed) else len(who)
-        doubt = np.flatnonzero(~history.believed[end:])
+        changed = np.flatnonzero((leader[start:] != leader[start]) | (history.term[start:] != history.term[start]))
+        end = start + int(changed[0]) if len(changed) else len(leader)
+        detections = np.flatnonzero(~history.believed[end:])
         ends.append(times_s[end])
-        doubts.append(times_s[end + int(doubt[0])] if len(doubt) else times_s[end])
+        noticed_s.append(times_s[end + int(detections[0])] if len(detections) else times_s[end])
     from_s = history.times_s[starts].astype(float)
     from_s[0] = -np.inf if starts[0] == 0 else from_s[0]
-    orders = who >= 0
+    has_leader = leader >= 0
     return LeaderTerms(
         from_s=from_s,
         to_s=np.array(ends),
-        noticed_s=np.array(doubts),
+        noticed_s=np.array(noticed_s),
         leader=history.leader[starts],
-        commit_from_s=history.times_s[orders].astype(float),
-        commit_s=history.commit_s[orders],
+        commit_from_s=history.times_s[has_leader].astype(float),
+        commit_s=history.commit_s[has_leader],
     )

@@ -1,7 +1,7 @@
-"""Which pods of a channel connect to which, on which port, and when network policies let them.
+"""List the connections between a channel's pods, and find when NetworkPolicies allow them.
 
-With a gateway, clients connect only to the event peer, and that to endorsers and orderers. What is outside the cluster
-has no pods and no links. Gossip between peers is taken to pass.
+With a gateway, clients connect only to the event peer, which connects to endorsers and orderers. Components outside the
+cluster have no links. Gossip between peers is assumed to be allowed.
 """
 
 from collections.abc import Iterator
@@ -20,51 +20,56 @@ from gxsim.util.kernels.uptime import ALWAYS, Windows, both
 
 
 def allowed_ways(ledger: Ledger, health: Health) -> dict[str, Windows]:
-    """When policies allow all links of each way that they ever close; the names are those of ``channel_links``."""
-    ways = dict[str, Windows]()
-    for way, link in channel_links(ledger, health) if health.refusals else ():
+    """Return, for each route that NetworkPolicies ever block, the windows in which they allow all of its links."""
+    routes = dict[str, Windows]()
+    for route, link in channel_links(ledger, health) if health.refusals else ():
         if (windows := allowed_windows(health.timeline, health.refusals, link)) is not ALWAYS:
-            ways[way] = both(ways.get(way, ALWAYS), windows)
-    return ways
+            routes[route] = both(routes.get(route, ALWAYS), windows)
+    return routes
 
 
 def channel_links(ledger: Ledger, health: Health) -> Iterator[tuple[str, Link]]:
-    """Each link with the way that needs it: those of ``Channel.open``, and ``state/PEER`` to the peer's CouchDB."""
+    """Yield each link with the route that needs it: one of ``Channel.open``, or ``state/PEER`` for a peer's CouchDB."""
     endorsers = (peer for peers in ledger.endorsers.values() for peer in peers)
     services = {ledger.event_peer, ledger.chaincode, *ledger.peers, *endorsers, *ledger.state_databases.values()}
     for period in health.refusals.spans(services):
-        for way, link in _links(ledger, health, period):
-            yield way, link._replace(from_s=period.from_s, to_s=period.to_s)
+        for route, link in _links(ledger, health, period):
+            yield route, link._replace(from_s=period.from_s, to_s=period.to_s)
 
 
 def _links(ledger: Ledger, health: Health, period: Period) -> Iterator[tuple[str, Link]]:
-    """The same with the Services as they are in *period*."""
+    """Yield each route with its links, using the Service definitions of *period*."""
     state = health.timeline.state
 
-    def pods_of(service: str) -> list[int]:
+    def service_pods(service: str) -> list[int]:
         if service in period.services:
             return np.flatnonzero(selected(state, period.services[service])).tolist()
         return health.own.pods(service_vertex(service))
 
-    def behind(*services: str) -> list[int]:
-        return [pod for service in services for pod in pods_of(service)]
+    def endpoints(*services: str) -> list[int]:
+        return [pod for service in services for pod in service_pods(service)]
 
-    def of_workload(name: str) -> list[int]:
+    def workload_pods(name: str) -> list[int]:
         return [pod for workload in health.graph.workloads_named(name) for pod in health.own.pods(workload)]
 
-    submitter, gateway = of_workload(ledger.submitter), behind(ledger.event_peer)
-    orderers, chaincode = health.own.pods(group_vertex(ledger.orderers)), behind(ledger.chaincode)
+    submitter, gateway = workload_pods(ledger.submitter), endpoints(ledger.event_peer)
+    orderers, chaincode = health.own.pods(group_vertex(ledger.orderers)), endpoints(ledger.chaincode)
     sender = gateway if ledger.broadcast == GATEWAY else submitter
     wanted = [("submit", submitter, gateway, PEER_PORT)] if ledger.broadcast == GATEWAY else []
-    wanted += [("submit", sender, orderers, ORDERER_PORT), ("event", of_workload(ledger.projector), gateway, PEER_PORT)]
-    wanted += [(f"endorse/{name}", sender, behind(*peers), PEER_PORT) for name, peers in ledger.endorsers.items()]
-    wanted += [(f"deliver/{peer}", behind(peer), orderers, ORDERER_PORT) for peer in ledger.peers]
-    wanted += [(f"state/{peer}", behind(peer), behind(db), COUCHDB_PORT) for peer, db in ledger.state_databases.items()]
-    for way, callers, targets, usual in wanted:
+    wanted += [
+        ("submit", sender, orderers, ORDERER_PORT),
+        ("event", workload_pods(ledger.projector), gateway, PEER_PORT),
+    ]
+    wanted += [(f"endorse/{name}", sender, endpoints(*peers), PEER_PORT) for name, peers in ledger.endorsers.items()]
+    wanted += [(f"deliver/{peer}", endpoints(peer), orderers, ORDERER_PORT) for peer in ledger.peers]
+    wanted += [
+        (f"state/{peer}", endpoints(peer), endpoints(db), COUCHDB_PORT) for peer, db in ledger.state_databases.items()
+    ]
+    for route, callers, targets, default_port in wanted:
         if callers and targets:
             templates = (state.templates[state.pod_template[pod]] for pod in targets)
-            yield way, Link(callers, targets, (usual_port(templates, usual), "TCP"))
+            yield route, Link(callers, targets, (usual_port(templates, default_port), "TCP"))
     for name, peers in ledger.endorsers.items() if chaincode else ():
         service = period.version_of(health.own.services[ledger.chaincode])
         port = port_of(service, state.templates[state.pod_template[chaincode[0]]])
-        yield f"endorse/{name}", Link(behind(*peers), chaincode, port)
+        yield f"endorse/{name}", Link(endpoints(*peers), chaincode, port)

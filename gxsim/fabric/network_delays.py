@@ -1,4 +1,4 @@
-"""How far the parties of a channel are from each other over a run, by the nodes they are on and the faults of links."""
+"""Compute the network delays between a channel's components over a run, from their nodes and link faults."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -7,20 +7,23 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Steps
-from gxsim.kube.state.degradation import change_times
-from gxsim.kube.state.links import links_at
+from gxsim.kube.state.degradation import change_times, links_at
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.ledger import GATEWAY, Ledger
 from gxsim.simulation.raft.history import LeaderHistory
 from gxsim.util.kernels.intervals import at
 from gxsim.util.kernels.uptime import Windows, both, windows_of
 
-ORDERERS, LEADER, SUBMITTER, PROJECTOR = "orderers", "leader", "submitter", "projector"  # beside names of Services
+# names of parties, besides the peers' Services
+ORDERERS, LEADER, SUBMITTER, PROJECTOR = "orderers", "leader", "submitter", "projector"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NetworkDelays:
-    """Delays by name, and when a message gets through on each; what is not there is outside the cluster, and near."""
+    """The delay of each route over time, and the windows in which it is ``open``.
+
+    A component without pods is assumed to be outside the cluster but nearby.
+    """
 
     delays: Mapping[str, Steps]
     open: Mapping[str, Windows]
@@ -29,37 +32,49 @@ class NetworkDelays:
 def network_delays(
     ledger: Ledger,
     history: LeaderHistory,
-    pods: Mapping[str, NDArray],  # masks (pods,) of the submitter, the projector and each peer
+    pods: Mapping[str, NDArray],
     timeline: Timeline,
-    delays_s: NDArray,  # (nodes, nodes), one way
+    delays_s: NDArray,
 ) -> NetworkDelays:
-    """The mean one-way delays between parties of a channel that are there, whenever one moves or a link changes."""
-    ways = {f"endorse/{org}": (SUBMITTER, *peers) for org, peers in ledger.endorsers.items()}
-    ways |= {f"relay/{org}": (ledger.event_peer, *peers) for org, peers in ledger.endorsers.items()}
-    ways |= {"submit": (SUBMITTER, ORDERERS), "forward": (ORDERERS, LEADER), "event": (ledger.event_peer, PROJECTOR)}
-    ways |= {"relay": (ledger.event_peer, ORDERERS), "gateway": (SUBMITTER, ledger.event_peer)}
-    ways |= {f"deliver/{peer}": (ORDERERS, peer) for peer in ledger.peers}
+    """Compute the mean one-way delay of each route of *ledger*, updated whenever a pod moves or a link changes.
+
+    *pods* has a pod mask for the submitter, the projector and each peer that runs in the cluster. *delays_s* holds the
+    one-way delays between nodes, with shape (nodes, nodes).
+    """
+    routes = {f"endorse/{org}": (SUBMITTER, *peers) for org, peers in ledger.endorsers.items()}
+    routes |= {f"relay/{org}": (ledger.event_peer, *peers) for org, peers in ledger.endorsers.items()}
+    routes |= {"submit": (SUBMITTER, ORDERERS), "forward": (ORDERERS, LEADER), "event": (ledger.event_peer, PROJECTOR)}
+    routes |= {"relay": (ledger.event_peer, ORDERERS), "gateway": (SUBMITTER, ledger.event_peer)}
+    routes |= {f"deliver/{peer}": (ORDERERS, peer) for peer in ledger.peers}
     placed, serving = timeline.changes("pod_node"), timeline.changes("pod_serving")
-    moved = [c.times_s[np.any([mask[c.rows] for mask in pods.values()], axis=0)] for c in (placed, serving) if pods]
+    moved = [
+        changes.times_s[np.any([mask[changes.rows] for mask in pods.values()], axis=0)]
+        for changes in (placed, serving)
+        if pods
+    ]
     times_s = np.unique(np.concatenate([[0.0], history.times_s, change_times(timeline.degradations), *moved]))
-    found = np.full((len(ways), len(times_s)), np.inf)
+    route_delays_s = np.full((len(routes), len(times_s)), np.inf)
     last: dict[str, tuple[NDArray, NDArray]] = {}
     for number, time_s in enumerate(times_s.tolist()):
         node, up = timeline.at("pod_node", time_s), timeline.at("pod_serving", time_s) > 0
-        here = {party: np.flatnonzero(mask & up & (node >= 0)) for party, mask in pods.items()}
-        now = {party: (node[rows], rows) for party, rows in here.items() if len(rows)} | _orderers(history, time_s)
-        last |= now
-        for way, (one, *others) in enumerate(ways.values()):
+        serving_pods = {party: np.flatnonzero(mask & up & (node >= 0)) for party, mask in pods.items()}
+        current = {party: (node[rows], rows) for party, rows in serving_pods.items() if len(rows)} | _orderers(
+            history, time_s
+        )
+        last |= current
+        for route, (source, *others) in enumerate(routes.values()):
             ends = [last[party] for party in others if party in last]
-            if one in last and ends:
-                far = tuple(np.concatenate(columns) for columns in zip(*ends, strict=True))
-                found[way, number] = _between(last[one], far, time_s, timeline, delays_s)
-            elif one not in pods or not any(party in pods for party in others):
-                found[way, number] = 0.0
-    delays = {name: (times_s, np.where(np.isfinite(row), row, 0.0)) for name, row in zip(ways, found, strict=True)}
-    relayed = delays.pop("relay")  # what a submitter outside the cluster sends goes on from its gateway
+            if source in last and ends:
+                targets = tuple(np.concatenate(columns) for columns in zip(*ends, strict=True))
+                route_delays_s[route, number] = _between(last[source], targets, time_s, timeline, delays_s)
+            elif source not in pods or not any(party in pods for party in others):
+                route_delays_s[route, number] = 0.0
+    delays = {
+        name: (times_s, np.where(np.isfinite(row), row, 0.0)) for name, row in zip(routes, route_delays_s, strict=True)
+    }
+    relayed = delays.pop("relay")  # an external submitter's messages continue from its gateway
     del delays["gateway"]
-    passes = {name: windows_of(times_s, np.isfinite(row)) for name, row in zip(ways, found, strict=True)}
+    passes = {name: windows_of(times_s, np.isfinite(row)) for name, row in zip(routes, route_delays_s, strict=True)}
     if ledger.broadcast == GATEWAY:  # the submitter connects to nothing else
         passes |= {f"endorse/{org}": passes[f"relay/{org}"] for org in ledger.endorsers}
         passes["submit"] = both(passes["gateway"], passes["relay"])
@@ -67,39 +82,42 @@ def network_delays(
 
 
 def _orderers(history: LeaderHistory, time_s: float) -> dict[str, tuple[NDArray, NDArray]]:
-    """Nodes and pods of the orderers that are up, and of the one that leads."""
+    """Return the node and pod indices of the orderers that are up at *time_s*, and of their leader, by party name."""
     members = history.members
     change = max(int(np.searchsorted(members.times_s, time_s, side="right")) - 1, 0)
     up = members.up[change] & (members.node[change] >= 0)
     nodes = members.node[change][up]
-    found = {ORDERERS: (nodes, members.pod[change][up])} if len(nodes) else {}
+    parties = {ORDERERS: (nodes, members.pod[change][up])} if len(nodes) else {}
     leader = int(at(history.times_s, history.leader, time_s, blank=-1))
     if leader >= 0 and members.node[change][leader] >= 0:
-        found[LEADER] = (members.node[change][[leader]], members.pod[change][[leader]])
-    return found
+        parties[LEADER] = (members.node[change][[leader]], members.pod[change][[leader]])
+    return parties
 
 
 def _between(
-    one: tuple[NDArray, ...], other: tuple[NDArray, ...], time_s: float, timeline: Timeline, delays_s: NDArray
+    sources: tuple[NDArray, ...], targets: tuple[NDArray, ...], time_s: float, timeline: Timeline, delays_s: NDArray
 ) -> float:
-    """Mean one-way delay over all pairs between which messages pass both ways; inf without any."""
-    node, pod = (np.concatenate(columns) for columns in zip(one, other, strict=True))
+    """Return the mean one-way delay from *sources* to *targets*, each given as (nodes, pods).
+
+    Only pairs that can communicate in both directions count. Return inf if there are none.
+    """
+    node, pod = (np.concatenate(columns) for columns in zip(sources, targets, strict=True))
     links = links_at(timeline.degradations, time_s, node, pod)
-    there, back = slice(0, len(one[0])), slice(len(one[0]), None)
-    passes = links.passes[there, back] & links.passes[back, there].T
-    delay_s = delays_s[np.ix_(one[0], other[0])] + links.delay_s[there, back]
+    source_rows, target_rows = slice(0, len(sources[0])), slice(len(sources[0]), None)
+    passes = links.passes[source_rows, target_rows] & links.passes[target_rows, source_rows].T
+    delay_s = delays_s[np.ix_(sources[0], targets[0])] + links.delay_s[source_rows, target_rows]
     return float(delay_s[passes].mean()) if passes.any() else np.inf
 
 
 def sent_to_old_leader(history: LeaderHistory, submitter: NDArray, timeline: Timeline) -> Steps:
-    """(changes,) times, and which share of submissions meets a leader without a majority.
+    """Return the fraction of submissions that reach a leader without a quorum, as a step function of time.
 
-    That is one which was cut off and has not noticed: it acknowledges what it will never order. Each *submitter* (mask
-    of pods) asks any orderer within its reach, and what follows such a leader hands its submissions to it.
-    A submitter outside the cluster reaches every orderer that is up.
+    A partitioned leader that has not noticed yet acknowledges transactions that it will never order. Each pod in the
+    mask *submitter* picks any reachable orderer, and that leader's followers forward to it. A submitter outside the
+    cluster reaches every orderer that is up.
     """
     times_s = np.unique(np.concatenate([[0.0], history.times_s, change_times(timeline.degradations)]))
-    if not any(one.severs for one in timeline.degradations):
+    if not any(degradation.severs for degradation in timeline.degradations):
         return times_s[:1], np.zeros(1)
     return times_s, np.array(
         [_share_of_old_leader(history, submitter, timeline, time_s) for time_s in times_s.tolist()]
@@ -107,6 +125,7 @@ def sent_to_old_leader(history: LeaderHistory, submitter: NDArray, timeline: Tim
 
 
 def _share_of_old_leader(history: LeaderHistory, submitter: NDArray, timeline: Timeline, time_s: float) -> float:
+    """Return the fraction of submissions at *time_s* that reach a leader without a quorum."""
     members = history.members
     change = max(int(np.searchsorted(members.times_s, time_s, side="right")) - 1, 0)
     up = np.flatnonzero(members.running[change] & (members.node[change] >= 0))
@@ -120,11 +139,11 @@ def _share_of_old_leader(history: LeaderHistory, submitter: NDArray, timeline: T
     ends = np.concatenate([members.node[change][up], node[clients]])
     pods = np.concatenate([members.pod[change][up], clients])
     passes = links_at(timeline.degradations, time_s, ends, pods).passes
-    both = passes & passes.T
-    follow = both[: len(up), int(np.flatnonzero(up == leader)[0])]
-    if 2 * int(follow.sum()) > len(members.names):  # it is not cut off: its first commit is still under way
+    connected = passes & passes.T
+    is_follower = connected[: len(up), int(np.flatnonzero(up == leader)[0])]
+    if 2 * int(is_follower.sum()) > len(members.names):  # not partitioned; its first commit is still in progress
         return 0.0
-    reach = both[len(up) :, : len(up)] if submitter.any() else np.ones((1, len(up)), bool)
-    asked = reach.sum(axis=1)
-    shares = (reach & follow).sum(axis=1)[asked > 0] / asked[asked > 0]
+    reach = connected[len(up) :, : len(up)] if submitter.any() else np.ones((1, len(up)), bool)
+    reachable_count = reach.sum(axis=1)
+    shares = (reach & is_follower).sum(axis=1)[reachable_count > 0] / reachable_count[reachable_count > 0]
     return float(shares.mean()) if len(shares) else 0.0

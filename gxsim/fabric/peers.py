@@ -1,4 +1,4 @@
-"""The peers of a channel: how each gets its blocks, and when it has committed them."""
+"""Simulate when each peer of a channel receives and commits its blocks."""
 
 import copy
 from itertools import permutations
@@ -15,13 +15,16 @@ from gxsim.util.kernels.uptime import Windows, both, next_up, window_end
 
 
 class Committer:
-    """One peer at work. A block is committed when it has had its turn, and when the peer's CPUs have been enough."""
+    """The commit queue of one peer. A block is done when it has been processed in order and has had enough CPU time."""
 
     def __init__(self, up: Windows):
         self.row, self.cpus, self.done_s = Servers(up), Servers(up), -np.inf
 
     def work(self, pace: PeerPace, delivered_s: NDArray, sizes: NDArray) -> NDArray:
-        """Its endorsements count with the block that they are in, and were made before it came."""
+        """Return the commit time of each block, given its delivery time and size.
+
+        The CPU time of a block's endorsements is charged to that block, but was spent before it arrived.
+        """
         endorsing_s = sizes * pace.endorsing_s
         computed_s = self.cpus.pass_through(delivered_s, sizes * pace.cpu_s + endorsing_s) - endorsing_s - CFS_PERIOD_S
         done_s = np.maximum(self.row.pass_through(delivered_s, pace.in_a_row_s(sizes)), computed_s)
@@ -31,7 +34,7 @@ class Committer:
 
 
 class Peers:
-    """Peers at work, in the order of the ledger's ``peers``; each commits its blocks one after the other."""
+    """The block delivery and commit state of all peers of a channel, in the ledger's peer order."""
 
     def __init__(self, channel: Channel, rng: np.random.Generator):
         self.channel, self.ledger, self.up = channel, channel.ledger, channel.up
@@ -42,14 +45,17 @@ class Peers:
         patience, accepting = channel.ledger.patience, channel.leader_terms.accepting
         self.streams = {peer: streams(pulls[peer], channel.orderers, accepting, patience, rng) for peer in self.up}
         self.stations = {peer: Committer(windows) for peer, windows in self.up.items()}
-        self.periods = {peer: periods_of(paces.times_s, [one.peers[peer] for one in paces.paces]) for peer in self.up}
+        self.periods = {peer: periods_of(paces.times_s, [pace.peers[peer] for pace in paces.paces]) for peer in self.up}
         self.latest_s = dict.fromkeys(self.up, -np.inf)  # arrival of each peer's last block
         position = {peer: i for i, peer in enumerate(self.up)}
         self.endorsing = [[position[peer] for peer in peers] for peers in channel.ledger.endorsers.values()]
         self.endorsements, self.event = channel.endorsements, position[channel.ledger.event_peer]
 
     def commit(self, sent_s: NDArray, sizes: NDArray) -> tuple[NDArray, NDArray]:
-        """(peers, blocks) when each peer gets and has committed blocks that orderers can send from *sent_s* on."""
+        """Deliver and commit the blocks that the orderers can send at *sent_s*.
+
+        Return the delivery times and the commit times, both with shape (peers, blocks).
+        """
         delay_s = {peer: self.channel.delay_s(f"deliver/{peer}", sent_s) for peer in self.up}
         arrival_s = {peer: next_up(sent_s, windows) + delay_s[peer] for peer, windows in self.streams.items()}
         if self.ledger.gossip and len(sent_s):
@@ -68,22 +74,25 @@ class Peers:
         )
 
     def heard_s(self, sent_s: NDArray, committed_s: NDArray) -> NDArray:
-        """(blocks,) when clients hear of each commit: from the event peer, and once that is away from any other."""
-        away_s = window_end(sent_s, self.up[self.ledger.event_peer])
-        heard_s = np.minimum(committed_s[self.event], np.maximum(committed_s.min(axis=0), away_s))
+        """Return when clients learn of each block's commit: from the event peer or, if it is down, from any peer."""
+        down_s = window_end(sent_s, self.up[self.ledger.event_peer])
+        heard_s = np.minimum(committed_s[self.event], np.maximum(committed_s.min(axis=0), down_s))
         return heard_s + self.channel.delay_s(f"endorse/{self.channel.gateway_organisation}", heard_s)
 
     def known_s(self, committed_s: NDArray) -> NDArray:
-        """(blocks,) when as many organisations as must endorse have a peer that has committed; from (peers, blocks)."""
+        """Return when enough endorsing organisations have committed each block.
+
+        *committed_s* has shape (peers, blocks).
+        """
         first_s = np.array([committed_s[peers].min(axis=0) for peers in self.endorsing])
         return np.sort(first_s, axis=0)[self.endorsements - 1]
 
     def _in_order(self, peer: str, arrival_s: NDArray) -> NDArray:
-        """A block waits for those before it."""
+        """Delay the block arrivals at *peer* so that none comes before an earlier block."""
         return np.maximum(np.maximum.accumulate(arrival_s), self.latest_s[peer])
 
     def _gossiped(self, streamed_s: dict[str, NDArray]) -> dict[str, NDArray]:
-        """Arrivals with the new blocks that peers pass on within an organisation, or keep in memory for a while."""
+        """Return each peer's block arrivals, improved by gossip push and pull within its organisation."""
         organisation, arrival_s = self.ledger.peers, dict(streamed_s)
         for peer, source in permutations(streamed_s, 2):
             if organisation[peer] == organisation[source] and (streamed_s[source] < streamed_s[peer]).any():
@@ -95,24 +104,26 @@ class Peers:
         return arrival_s
 
     def _transferred(self, arrival_s: dict[str, NDArray], prompt_s: NDArray, sizes: NDArray) -> dict[str, NDArray]:
-        """Arrivals with the blocks that any other peer hands over when it is asked: state transfer.
+        """Return each peer's block arrivals, improved by state transfer from any other peer.
 
-        A peer asks those that had committed without being asked themselves. None has to ask where all blocks came
-        soon after *prompt_s*, when streams that stand have brought them.
+        Only blocks that the source committed without state transfer are available. Nothing changes if all blocks
+        arrived soon after *prompt_s*, when a working stream would have delivered them.
         """
         patience, arrival_s = self.ledger.patience, dict(arrival_s)
         if all((times_s <= prompt_s + self.gossip_s).all() for times_s in arrival_s.values()):
             return arrival_s
-        kept_s = {
+        committed_s = {
             peer: through_periods(
                 copy.deepcopy(self.stations[peer]), self.periods[peer], self._in_order(peer, times_s), sizes
             )
             for peer, times_s in arrival_s.items()
         }
         for peer in arrival_s:
-            others = [p for p in kept_s if p != peer]
+            others = [other for other in committed_s if other != peer]
             if others:
-                sources = [self.up[p] for p in others]
-                asked_s = fetched([kept_s[p] for p in others], sources, self.up[peer], patience.state_check_s)
-                arrival_s[peer] = np.minimum(arrival_s[peer], asked_s)
+                sources = [self.up[other] for other in others]
+                fetched_s = fetched(
+                    [committed_s[other] for other in others], sources, self.up[peer], patience.state_check_s
+                )
+                arrival_s[peer] = np.minimum(arrival_s[peer], fetched_s)
         return arrival_s

@@ -1,8 +1,9 @@
-"""Transactions on their way through a channel: outbox, endorsement, ordering, commit, projection.
+"""Simulate transactions through a channel: outbox, endorsement, ordering, commit and projection.
 
-Each stage is evaluated for many transactions at once, which keep their order all the way, and remembers what it needs
-for the next span of time. While as many are under way as may be, each block has to be known before the next can be;
-once the rounds of the slots repeat, those of a span are foreseen, played at once, and checked.
+Time advances in spans. Each stage processes a span's transactions at once, in order, and keeps its state for the next
+span. A limit on commands in flight (the *slots*) is checked after a span. If it was exceeded, the span is repeated
+block by block, because only a commit frees a slot. Once the slots are reused at a regular interval, a whole span is
+predicted, simulated at once and then verified.
 """
 
 import copy
@@ -28,12 +29,15 @@ from gxsim.util.kernels.mvcc import unconflicted
 from gxsim.util.kernels.uptime import ALWAYS, next_up
 
 ROUNDING_S = 1e-6
-MOST_CELLS_BY_BLOCK = 16  # in a span that is played block by block, which may turn out not to be necessary any more
+MOST_CELLS_BY_BLOCK = 16  # keeps block-by-block spans short, as the slow mode may soon be unnecessary
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Committed:
-    """Transactions in blocks; (blocks,) when each was ordered and its size; (peers, blocks) delivered and committed."""
+    """A batch of committed blocks: their transactions (``rows``), ordering times and sizes.
+
+    ``delivered_s`` and ``peer_s`` have shape (peers, blocks) and give each peer's delivery and commit times.
+    """
 
     rows: Waiting
     block_s: NDArray
@@ -43,9 +47,9 @@ class Committed:
 
 
 class Stages:
-    """A channel at work; ``advance`` moves it on to a later time.
+    """The state of a channel's pipeline, which ``advance`` moves forward in time.
 
-    It ``is_full`` while commands wait for a slot. Else they are sent without asking, which may turn out wrong.
+    ``is_full`` is True while commands wait for a slot. Otherwise they are sent optimistically, without checking slots.
     """
 
     def __init__(self, channel: Channel, rng: np.random.Generator):
@@ -55,31 +59,31 @@ class Stages:
         self.now_s = 0.0
         self.submitters = Submitters(channel)
         self.slots, self.has_slots, self.is_full = Slots(channel.most_under_way), channel.most_under_way > 0, False
-        self.retries, self.gateway_fills, self.gateway_limit = (
-            Servers(ALWAYS),
-            channel.gateway_fills,
-            channel.gateway_limit,
-        )
+        self.retries = Servers(ALWAYS)
+        self.gateway_fills, self.gateway_limit = channel.gateway_fills, channel.gateway_limit
         self.endorsers = Endorsers(channel, self.peers.paces, rng)
         streams = PersistentStreams(costs.submitters, channel.leader_terms, ledger.patience)
         self.streams = streams if ledger.broadcast == PERSISTENT else None
-        at_a_time = costs.submitters if self.streams is None else np.inf  # a stream holds up its own messages only
-        orderers = [(one.up, one.vanished_s) for one in channel.orderers]
-        self.orderers = Callees(orderers, ledger.patience.call_timeout_s, at_a_time)
-        self.stream_draws = np.empty(0)  # (streams,) decide which orderer each persistent stream is open to
+        max_concurrent = costs.submitters if self.streams is None else np.inf  # a stream only blocks its own messages
+        orderers = [(orderer.up, orderer.vanished_s) for orderer in channel.orderers]
+        self.orderers = Callees(orderers, ledger.patience.call_timeout_s, max_concurrent)
+        self.stream_draws = np.empty(0)  # per stream: picks the orderer that it is connected to
         self.travelling = NONE  # sent, not yet at a leader
         self.orderer = Servers(ALWAYS)
-        self.waiting = NONE  # at a leader, in no block
+        self.waiting = NONE  # at a leader, not yet in a block
         self.rules = channel.cutting
         self.term, self.cutter = 0, Cutter()
-        self.lost = 0  # acknowledged, and gone with a leader, in this span
-        self.held_up = 0  # that found no slot, in this span
-        self.left_outbox_s: list[NDArray] = []  # first acknowledgements of what was submitted in this span
+        self.lost = 0  # in this span: acknowledged, then lost with a leader
+        self.held_up = 0  # in this span: commands that had to wait for a slot
+        self.left_outbox_s: list[NDArray] = []  # in this span: first acknowledgements
         self.written_s = np.zeros(ledger.keys)  # when each key was last written
         self.project = Servers(channel.projector)
 
     def advance(self, until_s: float) -> Passage | None:
-        """Go on to *until_s*, and return what got into blocks; None if slots were not free: this is void then."""
+        """Simulate up to *until_s* and return the transactions that entered blocks.
+
+        Return None if an assumption about free slots was wrong. The state is then invalid and must be discarded.
+        """
         self.lost, self.held_up, self.left_outbox_s = 0, 0, [np.empty(0)]
         self.submitters.begin_span(self.now_s)
         if self.is_full:
@@ -98,36 +102,42 @@ class Stages:
         return self._passage(parts) if parts else None
 
     def rush_s(self) -> float:
-        """When a stall ends that leaves more commands in the outbox than there are slots; inf outside such a stall."""
+        """Return when the current stall ends, if it leaves more commands in the outbox than there are slots.
+
+        Otherwise inf.
+        """
         end_s = float(next_up(np.array([self.now_s]), self.submitters.looking)[0])
         is_long = end_s > self.now_s and 0 < self.slots.count < self.submitters.outbox_s.searchsorted(end_s)
         return end_s if is_long else np.inf
 
-    # ---- while slots are short --------------------------------------------------------------------------------------
+    # ---- while all slots are in use ---------------------------------------------------------------------------------
 
     def _in_rounds(self, round_s: float, end_s: float) -> list[Committed]:
-        """Send and order all until *end_s* as if each slot were free every *round_s*; nothing if one was not.
+        """Simulate up to *end_s*, assuming that each slot is free again every *round_s*.
 
-        When a slot is free depends on earlier commands only, so times that bear themselves out are the right ones.
+        Return an empty list if that is wrong.
+
+        A slot's release depends only on earlier commands, so a prediction that is consistent with its result is exact.
         """
-        submitters, foreseen_s = self.submitters, self.slots.foreseen_s(round_s, end_s)
-        submitters.prepare(len(foreseen_s), end_s)
-        ready_s = submitters.ready.proposed_s[: len(foreseen_s)]
-        free_s = next_up(np.maximum(ready_s, foreseen_s[: len(ready_s)]), submitters.servers.windows)
+        submitters, predicted_s = self.submitters, self.slots.foreseen_s(round_s, end_s)
+        submitters.prepare(len(predicted_s), end_s)
+        ready_s = submitters.ready.proposed_s[: len(predicted_s)]
+        free_s = next_up(np.maximum(ready_s, predicted_s[: len(ready_s)]), submitters.servers.windows)
         begin_s = self._sent_again_s(copy.deepcopy(self.retries), free_s)
         sent = int(np.searchsorted(begin_s, end_s))
         begun = self._send_in_slots(begin_s[:sent])
         self._sent_again_s(self.retries, free_s[:sent])
         committed = self._commit(end_s)
-        if begun < sent or not submitters.calm or not self.slots.were_free_at(foreseen_s, sent):
+        if begun < sent or not submitters.calm or not self.slots.were_free_at(predicted_s, sent):
             return []
-        self.slots.take(foreseen_s[:sent])
+        self.slots.take(predicted_s[:sent])
         return [committed]
 
     def _block_by_block(self, end_s: float) -> Iterator[Committed]:
-        """Send what has a slot, and order for as long as no further command can come; in turn until *end_s*.
+        """Simulate up to *end_s*, alternating between sending the commands that have a slot and cutting blocks.
 
-        None can before the next block is cut if all slots are taken, as its commit frees the next one.
+        If all slots are taken, no command can be sent before the next block is cut, because its commit frees the next
+        slot.
         """
         submitters, timeout_s, ordered_s = self.submitters, self.rules.batch_timeout_s, self.now_s
         while True:
@@ -151,7 +161,10 @@ class Stages:
                 ordered_s = min(ordered_s + timeout_s, end_s)
 
     def _sent_again_s(self, retries: Servers, free_s: NDArray) -> NDArray:
-        """Submitters have no more commands at hand than the gateway takes, so a backlog leaves at their own rate."""
+        """Return the send times of commands whose slots are free at *free_s*, limited by the submitters' own rate.
+
+        Submitters hold no more prepared commands than the gateway accepts, so a backlog cannot leave in one burst.
+        """
         costs = self.channel.ledger.costs
         each_s = costs.submit_s / costs.submitters
         if not (each_s and self.gateway_fills):
@@ -160,23 +173,24 @@ class Stages:
 
     @property
     def _pending(self) -> int:
+        """The number of transactions that are sent but not yet in a block."""
         return len(self.waiting) + len(self.travelling)
 
     def _timer_s(self) -> float:
-        """When the batch timer expires that the oldest transaction without a block starts; inf without one."""
+        """Return when the batch timer of the oldest transaction without a block expires, or inf if there is none."""
         first_s = self.waiting.handled_s[:1] if len(self.waiting) else self.travelling.arrival_s[:1]
-        lasts_s = self.channel.ledger.costs.order_s + self.rules.batch_timeout_s + ROUNDING_S
-        return float(first_s[0]) + lasts_s if len(first_s) else np.inf
+        duration_s = self.channel.ledger.costs.order_s + self.rules.batch_timeout_s + ROUNDING_S
+        return float(first_s[0]) + duration_s if len(first_s) else np.inf
 
     def _next_cut_s(self) -> float:
-        """By when the next block is cut, unless the leader is held up."""
+        """Return the latest time at which the next block is cut, unless the leader is delayed."""
         if self._pending < self.rules.max_message_count or not len(self.travelling):
             return self._timer_s()
         handled_s = self.travelling.arrival_s[-1] + self._pending * self.channel.ledger.costs.order_s
         return min(self._timer_s(), float(handled_s) + ROUNDING_S)
 
     def _send_in_slots(self, begin_s: NDArray) -> int:
-        """Send the first commands that are ready, at *begin_s*; returns how many were still necessary."""
+        """Send the first ready commands at the times *begin_s*. Return how many were not already committed."""
         if not len(begin_s):
             return 0
         rows, ledger = self.submitters.take(len(begin_s)), self.channel.ledger
@@ -186,19 +200,22 @@ class Stages:
             taken_s = np.maximum(taken_s, begin_s - ledger.costs.submit_s)
         return len(self._send(replace(rows, taken_s=taken_s, proposed_s=begin_s)))
 
-    def _release(self, rows: Waiting, heard_s: NDArray | float = np.inf) -> None:
-        """Free the slots of commands whose clients hear of the commit at *heard_s*, or stop waiting for it before."""
+    def _release(self, rows: Waiting, notified_s: NDArray | float = np.inf) -> None:
+        """Free the slots of *rows* when their clients learn of the commit at *notified_s*, or time out before that."""
         if self.has_slots:
             ledger = self.channel.ledger
-            ended_s = np.minimum(heard_s, rows.answered_s + ledger.patience.commit_timeout_s)
-            self.slots.release(ended_s + ledger.waits_for_commit * ledger.costs.submit_s)
+            ended_s = np.minimum(notified_s, rows.answered_s + ledger.patience.commit_timeout_s)
+            self.slots.release(ended_s + (ledger.costs.submit_s if ledger.waits_for_commit else 0.0))
 
     # ---- from the submitters to the orderers ------------------------------------------------------------------------
 
     def _send(self, rows: Waiting) -> NDArray:
-        """Have proposals endorsed and sent to the leader; returns when those began that were still necessary."""
-        unknown = rows.original_s > rows.proposed_s  # a client looks first whether it is there by now
-        rows = rows if unknown.all() else rows.pick(unknown)
+        """Endorse *rows* and send them to the leader.
+
+        Return the proposal times of those that were not already committed.
+        """
+        is_uncommitted = rows.original_s > rows.proposed_s  # a client checks for an earlier commit before it resubmits
+        rows = rows if is_uncommitted.all() else rows.pick(is_uncommitted)
         begun_s, rows = rows.proposed_s, self._endorsed(rows)
         delays_s = self.channel.delay_s("submit", rows.endorsed_s) + self.channel.delay_s("forward", rows.endorsed_s)
         rows, sent_s = self._past_old_leader(rows, running_max(rows.endorsed_s + delays_s))
@@ -213,23 +230,30 @@ class Stages:
         return begun_s
 
     def _acknowledge(self, rows: Waiting, answered_s: NDArray) -> NDArray:
-        """Note the answers that take commands out of the outbox; returns when each of *rows* got its first."""
+        """Record first acknowledgements, which remove commands from the outbox, and return that time for each of
+        *rows*.
+        """
         first = np.isnan(rows.acknowledged_s)
         self.left_outbox_s.append(answered_s[first])
         return np.where(first, answered_s, rows.acknowledged_s)
 
     def _endorsed(self, rows: Waiting) -> Waiting:
-        """With when enough organisations have answered, and when they read; an old envelope is not sent to any."""
-        anew = (rows.attempts == 0) | (self.channel.ledger.resubmission != ENVELOPE)
-        if anew.all():
+        """Return *rows* with their endorsement and read times. A resubmitted envelope is not endorsed again."""
+        needs_endorsement = (rows.attempts == 0) | (self.channel.ledger.resubmission != ENVELOPE)
+        if needs_endorsement.all():
             endorsed_s = read_s = self.endorsers.endorsed_s(rows.proposed_s)
         else:
             endorsed_s, read_s = rows.proposed_s.copy(), rows.read_s.copy()
-            endorsed_s[anew] = read_s[anew] = self.endorsers.endorsed_s(rows.proposed_s[anew])
+            endorsed_s[needs_endorsement] = read_s[needs_endorsement] = self.endorsers.endorsed_s(
+                rows.proposed_s[needs_endorsement]
+            )
         return replace(rows, endorsed_s=running_max(endorsed_s), read_s=read_s)
 
     def _past_old_leader(self, rows: Waiting, sent_s: NDArray) -> tuple[Waiting, NDArray]:
-        """All but those that a leader without a majority acknowledges; they are lost, and submitted again."""
+        """Drop the transactions that a leader without a quorum acknowledges, and schedule them for resubmission.
+
+        Return the other *rows* and their send times.
+        """
         share = at(*self.channel.sent_to_old_leader, sent_s)
         if not share.any():
             return rows, sent_s
@@ -241,7 +265,10 @@ class Stages:
         return rows.pick(~is_lost), sent_s[~is_lost]
 
     def _draws(self, count: int) -> NDArray:
-        """(count,) what picks the orderer of each of the next submissions: a draw of its own, or its stream's."""
+        """Return the random numbers that pick the orderer of the next *count* submissions.
+
+        Each persistent stream keeps its own.
+        """
         if self.streams is None:
             return self.rng.random(count)
         if not len(self.stream_draws):
@@ -249,7 +276,7 @@ class Stages:
         return self.stream_draws[self.streams.turns(count)]
 
     def _taken(self, sent_s: NDArray) -> NDArray:
-        """When a leader takes each submission, after the orderers that vanished and the leaders that were lost."""
+        """Return when a leader accepts each submission, after any hung calls and leader elections."""
         if self.orderers.may_hang(sent_s):
             sent_s = self.orderers.passed_s(sent_s, self._draws(len(sent_s)))
         if self.streams is not None:
@@ -259,7 +286,10 @@ class Stages:
     # ---- ordering -----------------------------------------------------------------------------------------------
 
     def _ordered(self, until_s: float) -> tuple[Waiting, Blocks]:
-        """Blocks cut up to *until_s* under every leader there was; ``Blocks.first`` counts from 0 in what returns."""
+        """Cut blocks up to *until_s*, across leader changes.
+
+        Return the ordered transactions and the blocks, which index them.
+        """
         leader_terms, taken, parts, offset = self.channel.leader_terms, [], [], 0
         while True:
             end_s = min(until_s, float(leader_terms.to_s[self.term]))
@@ -273,30 +303,35 @@ class Stages:
             self.cutter = Cutter(taking_from_s=float(leader_terms.from_s[self.term]))
         if len(parts) == 1:
             return taken[0], parts[0]
-        return joined(taken), Blocks(**{f: np.concatenate([getattr(p, f) for p in parts]) for f in Blocks.__slots__})
+        return joined(taken), Blocks(
+            **{name: np.concatenate([getattr(part, name) for part in parts]) for name in Blocks.__slots__}
+        )
 
     def _under_one_leader(self, end_s: float) -> tuple[Waiting, Blocks]:
-        """Blocks of the present leader up to *end_s*; what it loses is submitted again after the commit time-out."""
+        """Cut the current leader's blocks up to *end_s*, and return their transactions and the blocks.
+
+        If the leader fails, transactions that it has not replicated are resubmitted after the commit timeout.
+        """
         leader_terms, costs = self.channel.leader_terms, self.channel.ledger.costs
-        here, later = self.waiting.split("handled_s", end_s)
-        sizes = np.full(len(here), costs.transaction_bytes)
-        blocks, self.cutter = cut_blocks(here.handled_s, sizes, self.rules, end_s, self.cutter)
+        due, later = self.waiting.split("handled_s", end_s)
+        sizes = np.full(len(due), costs.transaction_bytes)
+        blocks, self.cutter = cut_blocks(due.handled_s, sizes, self.rules, end_s, self.cutter)
         lost_s = float(leader_terms.to_s[self.term])
-        over = end_s >= lost_s
-        if over:  # what had left the leader is committed by the next one, the rest is gone
+        has_ended = end_s >= lost_s
+        if has_ended:  # the next leader commits what was already sent; the rest is lost
             survives = blocks.written_s <= lost_s
-            following = np.append(leader_terms.from_s, np.inf)[self.term + 1]
-            committed_s = np.where(blocks.committed_s > lost_s, following, blocks.committed_s)
-            kept = {f: getattr(blocks, f)[survives] for f in Blocks.__slots__}
+            next_term_s = np.append(leader_terms.from_s, np.inf)[self.term + 1]
+            committed_s = np.where(blocks.committed_s > lost_s, next_term_s, blocks.committed_s)
+            kept = {name: getattr(blocks, name)[survives] for name in Blocks.__slots__}
             blocks = Blocks(**(kept | {"committed_s": committed_s[survives]}))
-        done, rest = here.parted(int(blocks.end[-1]) if len(blocks.end) else 0)
-        if over:
+        done, rest = due.parted(int(blocks.end[-1]) if len(blocks.end) else 0)
+        if has_ended:
             self._lose(rest)
-        self.waiting = later if over else joined([rest, later])
+        self.waiting = later if has_ended else joined([rest, later])
         return done, blocks
 
     def _lose(self, rows: Waiting) -> None:
-        """Commands that were acknowledged are gone; their clients submit them again when they have waited in vain."""
+        """Discard the acknowledged *rows*. Their clients resubmit them after the commit timeout."""
         self.lost += len(rows)
         self._release(rows)
         self.submitters.put_back(rows)
@@ -304,11 +339,11 @@ class Stages:
     # ---- commit and projection --------------------------------------------------------------------------------------
 
     def _commit(self, until_s: float) -> Committed:
-        """The blocks that are cut up to *until_s*, at the peers."""
+        """Order the transactions that arrive by *until_s*, and commit the resulting blocks on all peers."""
         ledger = self.channel.ledger
-        here, self.travelling = self.travelling.split("arrival_s", until_s)
-        handled_s = self.orderer.pass_through(here.arrival_s, ledger.costs.order_s)
-        self.waiting = joined([self.waiting, replace(here, handled_s=handled_s)])
+        arrived, self.travelling = self.travelling.split("arrival_s", until_s)
+        handled_s = self.orderer.pass_through(arrived.arrival_s, ledger.costs.order_s)
+        self.waiting = joined([self.waiting, replace(arrived, handled_s=handled_s)])
         rows, blocks = self._ordered(until_s)
         sizes, sent_s = blocks.end - blocks.first, np.maximum.accumulate(blocks.committed_s)
         delivered_s, peer_s = self.peers.commit(sent_s, sizes)
@@ -321,21 +356,23 @@ class Stages:
         return Committed(rows=rows, block_s=blocks.committed_s, sizes=sizes, delivered_s=delivered_s, peer_s=peer_s)
 
     def _passage(self, parts: list[Committed]) -> Passage:
-        """The blocks of a span, in the state databases and in the projection."""
+        """Combine the committed *parts* of a span, validate and project their transactions, and return the result."""
         ledger, ordered = self.channel.ledger, joined([part.rows for part in parts])
         block_s, sizes, delivered_s, peer_s = (
             np.concatenate([getattr(part, name) for part in parts], axis=-1)
             for name in ("block_s", "sizes", "delivered_s", "peer_s")
         )
-        each_s = np.repeat(peer_s[self.peers.event], sizes)
-        columns = {f.name: getattr(ordered, f.name) for f in fields(Passage) if f.name in Waiting.__slots__}
+        committed_s = np.repeat(peer_s[self.peers.event], sizes)
+        columns = {
+            field.name: getattr(ordered, field.name) for field in fields(Passage) if field.name in Waiting.__slots__
+        }
         return Passage(
             **columns,
             ordered_s=np.repeat(block_s, sizes),
             delivered_s=np.repeat(delivered_s[self.peers.event], sizes),
-            committed_s=each_s,
+            committed_s=committed_s,
             projected_s=self.project.pass_through(
-                running_max(each_s + self.channel.delay_s("event", each_s)), ledger.costs.project_s
+                running_max(committed_s + self.channel.delay_s("event", committed_s)), ledger.costs.project_s
             ),
             again=ordered.original_s < np.inf,
             valid=self._valid(ordered, np.repeat(self.peers.known_s(peer_s), sizes)),
@@ -348,69 +385,82 @@ class Stages:
             left_outbox_s=np.concatenate(self.left_outbox_s),
         )
 
-    def _valid(self, ordered: Waiting, known_s: NDArray) -> NDArray[np.bool_]:
-        """Which transactions read what still holds and are no second copy, by when their endorsers knew of others."""
+    def _valid(self, ordered: Waiting, visible_s: NDArray) -> NDArray[np.bool_]:
+        """Return a mask of the *ordered* transactions that are neither duplicates nor MVCC read conflicts.
+
+        *visible_s* is when each transaction's writes become visible to endorsers.
+        """
         valid = ~(ordered.original_s < np.inf)
         if self.channel.ledger.resubmission != ENVELOPE:
             valid |= ordered.original_s <= ordered.read_s
         if self.channel.ledger.keys:
-            key = self.rng.integers(0, self.channel.ledger.keys, len(known_s))
-            valid &= unconflicted(key, ordered.read_s, known_s, self.written_s)
+            key = self.rng.integers(0, self.channel.ledger.keys, len(visible_s))
+            valid &= unconflicted(key, ordered.read_s, visible_s, self.written_s)
         return valid
 
 
 def passages(
     channel: Channel, created_s: Iterable[NDArray], horizon_s: float, rng: np.random.Generator | None = None
 ) -> Iterator[Passage]:
-    """Send sorted chunks of commands through the channel; yields what got into blocks, span by span.
+    """Simulate the commands created at *created_s* (sorted chunks), and yield those that enter blocks, span by span.
 
-    What is still under way at *horizon_s* is left out. *rng* picks orderers and draws the keys, for a channel that has
-    some. Spans end on multiples of half the commit time-out, so that what is submitted again is so in a later one; a
-    long span is taken back and cut where one was within it, or where too many commands were under way. One whose
-    rounds were not as foreseen is played again block by block.
+    Commands still in flight at *horizon_s* are omitted. *rng* picks orderers and keys.
+
+    Spans end on multiples of half the commit timeout (*cells*), so a resubmission always falls into a later span. A
+    long span is rolled back and shortened if it contains a resubmission or exceeds the slots. A span with mispredicted
+    slot rounds is repeated block by block.
     """
     cell_s = channel.ledger.patience.commit_timeout_s / 2
-    stages = Stages(channel, rng or np.random.default_rng(0))
+    pipeline = Stages(channel, rng or np.random.default_rng(0))
     cell, step = 0, 1
     for chunk, until_s in _with_ends(created_s, horizon_s):
-        stages.submitters.write(chunk)
+        pipeline.submitters.write(chunk)
         last = int(np.ceil(until_s / cell_s)) if until_s == horizon_s else int(until_s // cell_s)
         while cell < last:
-            cells = min(step, last - cell, MOST_CELLS_BY_BLOCK if stages.is_full else step)
-            rush_s = stages.rush_s()
-            if meets_rush := rush_s <= (cell + cells) * cell_s:  # a long span across it would be taken back
-                cells = max(1, int(rush_s // cell_s) - cell)
-            before = _copy_of(stages) if cells > 1 or not stages.is_full or stages.slots.round_s else stages
-            passage = stages.advance(min((cell + cells) * cell_s, horizon_s))
-            if passage is None and before.is_full:
-                stages = before
-                stages.slots.forget_rounds()
+            cells = min(step, last - cell, MOST_CELLS_BY_BLOCK if pipeline.is_full else step)
+            release_s = pipeline.rush_s()
+            if reaches_release := release_s <= (cell + cells) * cell_s:  # a long span across it would be rolled back
+                cells = max(1, int(release_s // cell_s) - cell)
+            checkpoint = _copy_of(pipeline) if cells > 1 or not pipeline.is_full or pipeline.slots.round_s else pipeline
+            span = pipeline.advance(min((cell + cells) * cell_s, horizon_s))
+            if span is None and checkpoint.is_full:
+                pipeline = checkpoint
+                pipeline.slots.forget_rounds()
                 continue
-            if passage is None or (cells > 1 and not stages.submitters.calm):
-                stages, step = before, max(1, cells // 8)
-                stages.is_full |= cells == 1
+            if span is None or (cells > 1 and not pipeline.submitters.calm):
+                pipeline, step = checkpoint, max(1, cells // 8)
+                pipeline.is_full |= cells == 1
                 continue
-            yield passage
-            cell, step = cell + cells, 2 * cells if stages.submitters.calm and not meets_rush else 1
+            yield span
+            cell, step = cell + cells, 2 * cells if pipeline.submitters.calm and not reaches_release else 1
 
 
-def _copy_of(stages: Stages) -> Stages:
-    """A copy to go back to; it shares what is only ever replaced, and may be large."""
-    submitters, peers = stages.submitters, stages.peers
+def _copy_of(pipeline: Stages) -> Stages:
+    """Return a copy of *pipeline* to roll back to. Large parts that are never modified in place are shared."""
+    submitters, peers = pipeline.submitters, pipeline.peers
     rows = (
         submitters.outbox_s,
         submitters.queued,
         submitters.again,
         submitters.ready,
-        stages.waiting,
-        stages.travelling,
+        pipeline.waiting,
+        pipeline.travelling,
     )
-    shared = (*rows, stages.channel, stages.rules, peers.ledger, peers.paces, peers.up, peers.streams, peers.periods)
-    return copy.deepcopy(stages, {id(part): part for part in shared})
+    shared = (
+        *rows,
+        pipeline.channel,
+        pipeline.rules,
+        peers.ledger,
+        peers.paces,
+        peers.up,
+        peers.streams,
+        peers.periods,
+    )
+    return copy.deepcopy(pipeline, {id(part): part for part in shared})
 
 
 def _with_ends(chunks: Iterable[NDArray], horizon_s: float) -> Iterator[tuple[NDArray, float]]:
-    """Each chunk that is not empty with the time up to which it is complete, and the horizon at last."""
+    """Yield each non-empty chunk with its last time, and finally an empty chunk with *horizon_s*."""
     for chunk in chunks:
         if len(chunk):
             yield chunk, float(chunk[-1])

@@ -1,4 +1,4 @@
-"""How far the costs of a channel's peers may be from the published ones, and why: the range of its capacity."""
+"""Estimate how far a channel's peer costs may be from the published ones, which gives the range of its capacity."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -11,21 +11,21 @@ from gxsim.fabric.peer_speed import pace_at
 from gxsim.fabric.resources import ASSUMED_CPUS
 from gxsim.model.spec.ledger import COUCHDB
 
-# The conditions of the published measurements that the costs are fitted to.
-LEAST_CPUS, MOST_CPUS = 6, 40  # the smallest machine has 8, of which a node may keep some; the largest 40
+# The conditions covered by the benchmarks that the costs are fitted to.
+LEAST_CPUS, MOST_CPUS = 6, 40  # the machines have 8 to 40, and a node may reserve some
 OLDEST, NEWEST, NEWEST_WITH_COUCHDB = (1, 1), (2, 5), (2, 1)
 MOST_BYTES, MOST_KEYS, MOST_ENDORSEMENTS = 410_000, 50, 3
-# Simulated latencies are too low in 6 of 7 published results for Fabric 2.4 and 2.5 (docs/ledger-costs.md).
+# Simulated latencies are too low in 6 of 7 published results for Fabric 2.4 and 2.5 (docs/fabric/calibration.md).
 UNDERESTIMATED_SINCE = (2, 4)
-NEAR_S = 0.01  # chosen: all were made in one room; a round trip of so much is between sites
-DISTANT, DISTANCE_SPREAD = "distant orderers", 1.5  # chosen: the factor by which their round trips may be off
+NEAR_S = 0.01  # assumed; all benchmarks ran in one data centre
+DISTANT, DISTANCE_SPREAD = "distant orderers", 1.5  # assumed factor by which their round trips may be off
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CostRange:
-    """A channel with its peers' costs at both ends of their range.
+    """A channel with its peer costs at both ends of their range.
 
-    ``unmeasured`` are its conditions that no published measurement has; the range ``is_own`` if the model states it.
+    ``unmeasured`` lists its conditions that no benchmark covers. ``is_configured`` is True if the Model sets the range.
     """
 
     slowest: Channel
@@ -35,17 +35,17 @@ class CostRange:
 
 
 def cost_range(channel: Channel) -> CostRange:
-    """Of a channel ``without_faults``."""
-    stated = channel.ledger.costs.scale
-    unmeasured = () if stated else tuple(dict.fromkeys(_unmeasured(channel)))
+    """Return the slowest and fastest variants of a fault-free *channel*. Unmeasured conditions widen the range."""
+    configured = channel.ledger.costs.scale
+    unmeasured = () if configured else tuple(dict.fromkeys(_unmeasured(channel)))
     spread = channel.fitted.far_spread if unmeasured else channel.fitted.near_spread
-    low, high = stated or (1 / spread, spread)
-    further = DISTANCE_SPREAD if DISTANT in unmeasured else 1.0
+    low, high = configured or (1 / spread, spread)
+    distance_factor = DISTANCE_SPREAD if DISTANT in unmeasured else 1.0
     return CostRange(
-        slowest=_with_consensus(scaled(channel, high), further),
-        fastest=_with_consensus(scaled(channel, low), 1 / further),
+        slowest=_with_consensus(scaled(channel, high), distance_factor),
+        fastest=_with_consensus(scaled(channel, low), 1 / distance_factor),
         unmeasured=unmeasured,
-        is_own=stated is not None,
+        is_own=configured is not None,
     )
 
 
@@ -56,11 +56,12 @@ def may_underestimate_latency(channel: Channel) -> bool:
 
 
 def _with_consensus(channel: Channel, factor: float) -> Channel:
-    """With orderers that take *factor* times as long to agree on a block."""
+    """Return *channel* with orderers that take *factor* times as long to agree on a block."""
     return replace(channel, leader_terms=replace(channel.leader_terms, commit_s=channel.leader_terms.commit_s * factor))
 
 
 def _unmeasured(channel: Channel) -> Iterator[str]:
+    """Yield a description of each condition of *channel* that the published benchmarks do not cover."""
     ledger, pace = channel.ledger, pace_at(channel, 0.0)
     names = needed_peers(channel, pace)
     peers = [channel.resources_of(name) for name in names]
@@ -85,8 +86,8 @@ def _unmeasured(channel: Channel) -> Iterator[str]:
             yield f"a CouchDB with {cpus_text(cpus)}"
         if max(peer.database_round_trip_s for peer in peers) > NEAR_S:
             yield "a distant CouchDB"
-    ways_s = [float(channel.delay_s(way, np.zeros(1))[0]) for way in ("submit", f"deliver/{ledger.event_peer}")]
-    if max(channel.leader_terms.commit_s.max(initial=0.0), 2 * max(ways_s)) > NEAR_S:
+    delays_s = [float(channel.delay_s(route, np.zeros(1))[0]) for route in ("submit", f"deliver/{ledger.event_peer}")]
+    if max(channel.leader_terms.commit_s.max(initial=0.0), 2 * max(delays_s)) > NEAR_S:
         yield DISTANT
     if ledger.costs.transaction_bytes > MOST_BYTES or ledger.keys_written > MOST_KEYS:
         yield "very large transactions"

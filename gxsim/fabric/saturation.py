@@ -1,4 +1,7 @@
-"""A channel played at even rates below and above its capacity: what it commits, how late, and what fails."""
+"""Simulate a channel at even rates below and above its capacity: throughput, latency and failures.
+
+A stage counts as saturated when its wait keeps growing. Utilisation would miss a stage that back-pressure holds up.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -13,11 +16,11 @@ from gxsim.fabric.pipeline import passages
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.util.kernels.uptime import within
 
-DURATION_S = 240.0  # of a try; long against batches, polls and gossip
-GROWING = 0.02  # of the time that passes: a queue whose wait grows faster does not keep up
-LOADS = (0.25, 0.5, 0.75, 0.95, 1.1, 1.5)  # shares of the capacity
-BLOCKS = 40  # a try has at least so many, and as many looks at the outbox
-ROUNDS = 30  # a try ends earlier once each slot for a command under way can have been used so often
+DURATION_S = 240.0  # of one load test; long compared with batches, polls and gossip
+GROWING = 0.02  # seconds of wait gained per second, above which a queue does not keep up
+LOADS = (0.25, 0.5, 0.75, 0.95, 1.1, 1.5)  # fractions of the capacity
+BLOCKS = 40  # per load test; also the minimum number of outbox polls
+ROUNDS = 30  # a load test may end early once each in-flight slot could be used this often
 
 LEDGER_SATURATION = TableSchema(
     "ledger_saturation",
@@ -43,10 +46,10 @@ LEDGER_SATURATION = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LoadPoint:
-    """One rate, and per second of the second half of its try what was committed, confirmed, and failed.
+    """The result of a load test at one ``rate``, measured over its second half.
 
-    ``stage`` does not keep up, or is empty; ``growth`` is the wait that is gained per second. ``latency_s`` is the mean
-    from submission to commit, NaN without a commit.
+    ``stage`` is the stage that does not keep up, or empty. ``growth`` is the wait that it gains per second.
+    ``latency_s`` is the mean time from submission to commit, or NaN if nothing commits.
     """
 
     rate: float
@@ -60,7 +63,7 @@ class LoadPoint:
 
 
 def duration_of(channel: Channel, rate: float) -> float:
-    """For how long a try at *rate* is played: ``DURATION_S``, but neither for very many blocks nor for very few."""
+    """Return the length of a load test at *rate*: ``DURATION_S``, adjusted for a reasonable number of blocks."""
     ledger, slots = channel.ledger, channel.most_under_way
     enough_s = min(DURATION_S, ROUNDS * slots / rate if slots else np.inf)
     return max(
@@ -71,10 +74,10 @@ def duration_of(channel: Channel, rate: float) -> float:
 def measure(
     channel: Channel, rate: float, duration_s: float = DURATION_S, *, rng: np.random.Generator | None = None
 ) -> LoadPoint:
-    """Send commands evenly at *rate* through a channel ``without_faults``; with *rng* at random times.
+    """Run a load test on a fault-free *channel* at *rate*, with even arrivals or, given *rng*, random ones.
 
-    A full gateway refuses any of a command's calls, also the last one, for the status of its commit. That is taken to
-    get through as often as others: so the more is offered, the less of what is committed is confirmed.
+    A full gateway can reject any of a command's calls, including the final one for its commit status. That call is
+    assumed to succeed as often as the others, so fewer commits are confirmed as the offered load rises.
     """
     even_s = (np.arange(int(rate * duration_s)) + 0.5) / rate
     sent_s = even_s if rng is None else np.sort(rng.uniform(0.0, duration_s, len(even_s)))
@@ -84,46 +87,49 @@ def measure(
         for name in ("created_s", *STAGES.values())
     }
     committed_s = times_s["committed_s"]
-    late = within(committed_s, np.array([[duration_s / 2, duration_s]]))
-    in_time = committed_s[late] - times_s["proposed_s"][late] <= channel.ledger.patience.commit_timeout_s
-    committed = _rate_of(committed_s[late], duration_s / 2)
+    is_measured = within(committed_s, np.array([[duration_s / 2, duration_s]]))
+    in_time = committed_s[is_measured] - times_s["proposed_s"][is_measured] <= channel.ledger.patience.commit_timeout_s
+    committed = _rate_of(committed_s[is_measured], duration_s / 2)
     confirmed = committed * (float(in_time.mean()) if len(in_time) else 1.0)
     failed, stages = committed - confirmed, limits(channel)
-    least, (stage, growth) = stages[0], _most_growing(times_s, duration_s)
+    bottleneck, (stage, growth) = stages[0], _most_growing(times_s, duration_s)
     sent = min(rate, *(limit.rate for limit in stages if limit.kind == SUBMITTER))
-    if failed:  # the wait grows, so that what is not committed yet will be too late as well
+    if failed:  # the wait keeps growing, so uncommitted commands will time out too
         failed = max(sent - confirmed, failed)
-    if sent > least.rate and any(part.refused for part in parts):
-        confirmed = min(confirmed * least.rate / sent, sent)
-        failed, stage = sent - confirmed, least.stage
-    elif rate > least.rate and (stage in ("", ENDORSEMENT) or channel.ledger.waits_for_commit):  # the cause is later
-        stage = least.stage
+    if sent > bottleneck.rate and any(part.refused for part in parts):
+        confirmed = min(confirmed * bottleneck.rate / sent, sent)
+        failed, stage = sent - confirmed, bottleneck.stage
+    elif rate > bottleneck.rate and (stage in ("", ENDORSEMENT) or channel.ledger.waits_for_commit):
+        stage = bottleneck.stage  # the queue is back-pressure from a later stage
     return LoadPoint(
         rate=rate,
         committed_per_s=committed,
         confirmed_per_s=confirmed,
         failed_per_s=failed,
         retried_per_s=0.0 if stage else sum(part.refused for part in parts) / duration_s,
-        latency_s=float((committed_s - times_s["taken_s"])[late].mean()) if late.any() else np.nan,
+        latency_s=float((committed_s - times_s["taken_s"])[is_measured].mean()) if is_measured.any() else np.nan,
         stage=stage,
         growth=growth,
     )
 
 
 def _rate_of(committed_s: NDArray, duration_s: float) -> float:
-    """Commands per second from the first commit to the last: they come in blocks."""
+    """Return the commands per second between the first and the last commit, which avoids bias from whole blocks.
+
+    With only one block, average over *duration_s* instead.
+    """
     after = committed_s[committed_s > committed_s[0]] if len(committed_s) else committed_s
     return float(len(after) / (after[-1] - committed_s[0])) if len(after) else len(committed_s) / duration_s
 
 
 def _most_growing(times_s: dict[str, NDArray], duration_s: float) -> tuple[str, float]:
-    """The stage whose wait grows most and by how much; none if all keep up."""
+    """Return the stage whose wait grows fastest and its growth rate, or ("", 0.0) if all stages keep up."""
     growths = [_growth(before_s, after_s - before_s, duration_s) for before_s, after_s in pairwise(times_s.values())]
     return (list(STAGES)[int(np.argmax(growths))], max(growths)) if max(growths) > GROWING else ("", 0.0)
 
 
 def _growth(at_s: NDArray, wait_s: NDArray, duration_s: float) -> float:
-    """Seconds of wait gained per second, between the third and the fourth quarter of those that came to a stage."""
+    """Return the seconds of wait gained per second, comparing arrivals in the third and fourth quarters of the test."""
     inside = np.isfinite(wait_s) & (at_s < duration_s)
     at_s, wait_s = at_s[inside], wait_s[inside]
     end_s = float(at_s[-1]) if len(at_s) >= 8 else 0.0
@@ -134,7 +140,7 @@ def _growth(at_s: NDArray, wait_s: NDArray, duration_s: float) -> float:
 
 
 def saturation_sweep(channel: Channel, rates: Sequence[float] = ()) -> Table:
-    """One row for each of *rates* in order, with the stage that fell behind; without any, around the capacity."""
+    """Build the ``ledger_saturation`` table from a load test at each of *rates*, by default six around the capacity."""
     channel = without_faults(channel)
     rates = sorted(rates) or [float(f"{load * limits(channel)[0].rate:.3g}") for load in LOADS]
     return LEDGER_SATURATION.table(

@@ -1,4 +1,4 @@
-"""What a channel did over a run: its blocks, its latencies, its outbox, its peers and its projector, over time."""
+"""Summarise a simulated channel as time series: blocks, latencies, outbox, peer heights and projector lag."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
@@ -13,7 +13,7 @@ from gxsim.model.spec.ledger import Ledger
 from gxsim.util.kernels.histogram import BINS, bins_of
 from gxsim.util.kernels.uptime import within
 
-# Each from one time of a transaction to another.
+# Each latency, with the transaction times at which it starts and ends.
 LATENCIES = {
     "created_to_acknowledged": ("created_s", "acknowledged_s"),
     "submitted_to_committed": ("taken_s", "committed_s"),
@@ -21,23 +21,40 @@ LATENCIES = {
     "committed_to_projected": ("committed_s", "projected_s"),
     "created_to_projected": ("created_s", "projected_s"),
 }
-CURVES = {"submitted_to_committed": (0.5, 0.99), "committed_to_projected": (0.5, 0.99)}  # drawn over time
-ENOUGH = 10  # observations beyond a quantile, for a point of a curve
+# quantiles that are tracked over time
+CURVES = {"submitted_to_committed": (0.5, 0.99), "committed_to_projected": (0.5, 0.99)}
+ENOUGH = 10  # observations beyond a quantile that a point of a curve needs
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LedgerSeries:
-    """One channel; series are (bins,), each at the end of its bin: ``time_s``. The last ends at the horizon.
+    """The time series of one channel, with one value per bin. ``time_s`` is the end of each bin.
 
-    ``outbox`` counts commands that no orderer has acknowledged, ``uncommitted`` those not in the state database of the
-    event peer. ``most_*`` are the highest levels at any time within a bin, and so is ``projector_lag_s``: the age,
-    since it was ordered, of the oldest transaction that is not projected. ``pauses`` are those of the event peer, and
-    ``others_ahead`` the most blocks that another peer had more than it. None of these depends on the bins.
-    ``curves`` are quantiles of latencies, NaN where there were too few. ``lost`` counts what was acknowledged and died
-    with its leader, ``resubmitted`` what was sent more than once, ``duplicates`` what got into a second block, of which
-    ``applied_twice`` took effect again, and ``void`` what was in a block but read what had changed. ``refused``
-    found the gateway full, and were sent when it had room; ``timed_out`` are in a block, and were committed later than
-    their client waited.
+    Peaks, pauses and lags are exact and do not depend on the bin size.
+
+    Attributes
+    ----------
+    outbox, uncommitted : ndarray
+        Commands that no orderer has acknowledged, and that the event peer has not committed, at the end of each bin.
+    most_outbox, most_uncommitted, most_behind : ndarray
+        Peak values within each bin.
+    projector_lag_s : ndarray
+        Peak time since ordering of the oldest transaction that is not projected. Measured from the event peer's commit,
+        it would look healthy while that peer is hours behind.
+    pauses : tuple of Pause
+        Intervals in which the event peer commits nothing.
+    others_ahead : int
+        Peak number of blocks by which another peer was ahead of the event peer.
+    curves : dict
+        Latency quantiles by (latency, probability), with NaN where there are too few samples.
+    lost, resubmitted : int
+        Commands that were acknowledged but lost with a leader, and that were sent more than once.
+    duplicates, applied_twice : int
+        Commands that entered a second block, and those of them that took effect again.
+    void : int
+        Commands that were invalidated by a read conflict.
+    refused, timed_out : int
+        Commands that a full gateway rejected at first, and that committed after their client's timeout.
     """
 
     channel: Channel
@@ -50,12 +67,12 @@ class LedgerSeries:
     uncommitted: NDArray
     most_outbox: NDArray
     most_uncommitted: NDArray
-    most_behind: NDArray  # blocks that the slowest peer lacked
+    most_behind: NDArray  # the lag of the slowest peer, in blocks
     pauses: tuple[Pause, ...]
     arrears: tuple[Arrears, ...]  # in the order of the ledger's peers
     others_ahead: int
     projector_lag_s: NDArray
-    peer_blocks: NDArray  # (peers, bins), in the order of the ledger's peers
+    peer_blocks: NDArray  # shape (peers, bins), in the order of the ledger's peers
     curves: dict[tuple[str, float], NDArray]
     histograms: dict[str, NDArray]
     block_intervals: NDArray  # histogram
@@ -82,38 +99,39 @@ class LedgerSeries:
 
     @property
     def height(self) -> NDArray:
-        """Blocks that the orderers have committed so far."""
+        """The number of blocks that the orderers have committed by the end of each bin."""
         return np.cumsum(self.blocks)
 
     @property
     def commit_p99_s(self) -> NDArray:
-        """(bins,) 99th percentile from submission to commit; 0 where too few were committed."""
+        """The p99 latency from submission to commit in each bin, or 0 if there are too few samples."""
         return np.nan_to_num(self.curves["submitted_to_committed", 0.99])
 
     @property
     def peer_height(self) -> NDArray:
-        """(peers, bins) blocks that each peer has committed so far."""
+        """The number of blocks that each peer has committed by the end of each bin, with shape (peers, bins)."""
         return np.cumsum(self.peer_blocks, axis=1)
 
 
 @dataclass(slots=True)
 class _Curve:
-    """Quantiles per bin of values that come in order of time; the last bin is open."""
+    """Computes per-bin quantiles of values that arrive in time order. Only the unfinished last bin is buffered."""
 
     bin_s: float
     probabilities: tuple[float, ...]
-    points: NDArray  # (probabilities, bins)
+    points: NDArray  # shape (probabilities, bins)
     times_s: NDArray = field(default_factory=lambda: np.empty(0))
     values: NDArray = field(default_factory=lambda: np.empty(0))
 
     def see(self, times_s: NDArray, values: NDArray) -> None:
+        """Record *values* observed at the sorted *times_s*, and finish all bins before the last one."""
         self.times_s = np.concatenate([self.times_s, times_s])
         self.values = np.concatenate([self.values, values])
         if len(self.times_s):
             self.close(int(self.times_s[-1] / self.bin_s))
 
     def close(self, upto: int) -> None:
-        """Settle the bins before *upto*."""
+        """Compute the quantiles of all bins before the index *upto*, and drop their values."""
         edges = np.searchsorted(self.times_s, np.arange(upto + 1) * self.bin_s)
         for number in np.flatnonzero(np.diff(edges)).tolist():
             values = self.values[edges[number] : edges[number + 1]]
@@ -123,7 +141,7 @@ class _Curve:
 
 
 class _Backlogs:
-    """What waits for the orderers and for the peers, filled passage by passage; bins end at *ends_s*."""
+    """Tracks the outbox, the uncommitted commands and each peer's lag, in bins that end at *ends_s*."""
 
     def __init__(self, channel: Channel, ends_s: NDArray):
         peers, horizon_s = list(channel.ledger.peers), float(ends_s[-1])
@@ -136,18 +154,18 @@ class _Backlogs:
         self.behind, self.arrears = [Backlog(ends_s) for _ in peers], [WorstArrears() for _ in peers]
         self.pauses = Pauses(usual_wait_s(channel))
 
-    def see(self, passage: Passage, committed_s: NDArray) -> None:
-        """Take the times of *passage*; *committed_s* are those of its commands without second copies."""
-        self.acknowledged.add(passage.left_outbox_s)
+    def see(self, span: Passage, committed_s: NDArray) -> None:
+        """Record the times of *span*. *committed_s* holds its commit times without duplicates."""
+        self.acknowledged.add(span.left_outbox_s)
         self.committed.add(committed_s)
-        self.ordered.add(passage.block_s)
-        self.at_any_peer.add(passage.peer_s.min(axis=0))
-        for upcoming, blocks_s in zip(self.at_peers, passage.peer_s, strict=True):
+        self.ordered.add(span.block_s)
+        self.at_any_peer.add(span.peer_s.min(axis=0))
+        for upcoming, blocks_s in zip(self.at_peers, span.peer_s, strict=True):
             upcoming.add(blocks_s)
-        self.advance(passage.until_s)
+        self.advance(span.until_s)
 
     def advance(self, until_s: float) -> None:
-        """Follow everything before *until_s*."""
+        """Process all buffered events before *until_s*."""
         created_s, committed_s = self.created.take(until_s), self.committed.take(until_s)
         self.outbox.see(created_s, self.acknowledged.take(until_s))
         self.uncommitted.see(created_s, committed_s)
@@ -161,7 +179,7 @@ class _Backlogs:
 
 @dataclass(slots=True)
 class _Tally:
-    """Counts per bin, and histograms, filled passage by passage."""
+    """Accumulates a channel's counts and latency histograms, one span at a time."""
 
     channel: Channel
     bin_s: float
@@ -193,37 +211,40 @@ class _Tally:
         )
 
     def counting(self, created_s: Iterable[NDArray]) -> Iterator[NDArray]:
-        """The chunks as they come, counted."""
+        """Yield the chunks of *created_s* unchanged, recording their commands as created."""
         for chunk in created_s:
             self.backlogs.created.add(chunk)
             yield chunk
 
-    def see(self, passage: Passage) -> None:
-        once = ~passage.again
-        everything = bool(once.all())
+    def see(self, span: Passage) -> None:
+        """Add the transactions and blocks of *span* to all counts and histograms."""
+        is_original = ~span.again
+        has_no_duplicates = bool(is_original.all())
         times_s = {
-            name: getattr(passage, name) if everything else getattr(passage, name)[once]
+            name: getattr(span, name) if has_no_duplicates else getattr(span, name)[is_original]
             for name in ("created_s", "taken_s", "acknowledged_s", "ordered_s", "committed_s", "projected_s")
         }
-        self.backlogs.see(passage, times_s["committed_s"])
+        self.backlogs.see(span, times_s["committed_s"])
         for name, (start, end) in LATENCIES.items():
             self._time(name, times_s[start], times_s[end])
         self._project(times_s["ordered_s"], times_s["projected_s"])
-        gaps_s = np.diff(passage.block_s, prepend=self.last_block_s)
+        gaps_s = np.diff(span.block_s, prepend=self.last_block_s)
         self.block_intervals += _histogram(gaps_s[np.isfinite(gaps_s)])
-        if len(passage.block_s):
-            self.last_block_s = float(passage.block_s[-1])
-        self.sums["lost"] += passage.lost
-        self.sums["refused"] += passage.refused
-        given_up_s = passage.proposed_s + self.channel.ledger.patience.commit_timeout_s
-        self.sums["timed_out"] += int((once & (given_up_s < np.minimum(passage.committed_s, self.horizon_s))).sum())
-        self.sums["resubmitted"] += int((passage.attempts > 1).sum())
-        self.sums["duplicates"] += int(passage.again.sum())
-        self.sums["applied_twice"] += int((passage.again & passage.valid).sum())
-        self.sums["void"] += int((once & ~passage.valid).sum())
+        if len(span.block_s):
+            self.last_block_s = float(span.block_s[-1])
+        self.sums["lost"] += span.lost
+        self.sums["refused"] += span.refused
+        timeout_s = span.proposed_s + self.channel.ledger.patience.commit_timeout_s
+        self.sums["timed_out"] += int((is_original & (timeout_s < np.minimum(span.committed_s, self.horizon_s))).sum())
+        self.sums["resubmitted"] += int((span.attempts > 1).sum())
+        self.sums["duplicates"] += int(span.again.sum())
+        self.sums["applied_twice"] += int((span.again & span.valid).sum())
+        self.sums["void"] += int((is_original & ~span.valid).sum())
 
     def _project(self, ordered_s: NDArray, projected_s: NDArray) -> None:
-        """Count projections, which are sorted. The lag is highest just before one, or at the end of a bin."""
+        """Count the sorted projections per bin, and update the peak lag, which occurs just before one or at a bin's
+        end.
+        """
         done = projected_s < self.horizon_s
         bins = (projected_s[done] / self.bin_s).astype(np.int64)
         self.projected += np.bincount(bins, minlength=self.bins)
@@ -232,16 +253,19 @@ class _Tally:
         self.lag_s = np.maximum(self.lag_s, self.ends_s - np.append(ordered_s, np.inf)[oldest])
 
     def _time(self, name: str, start_s: NDArray, end_s: NDArray) -> None:
-        """Count one latency of transactions that end within the run, in order of that end."""
-        done = int(np.searchsorted(end_s, self.horizon_s)) if name != "created_to_acknowledged" else None
-        mine = slice(0, done) if done is not None else end_s < self.horizon_s
-        latency_s = end_s[mine] - start_s[mine]
+        """Record the latency *name* for the transactions that finish within the run."""
+        finished: NDArray | slice
+        if name == "created_to_acknowledged":  # the only end times that are not sorted
+            finished = end_s < self.horizon_s
+        else:
+            finished = slice(0, int(np.searchsorted(end_s, self.horizon_s)))
+        latency_s = end_s[finished] - start_s[finished]
         self.histograms[name] += _histogram(latency_s)
         if name in self.curves:
-            self.curves[name].see(end_s[mine], latency_s)
+            self.curves[name].see(end_s[finished], latency_s)
 
     def series(self) -> LedgerSeries:
-        """The tally as series."""
+        """Finish all bins and return the result."""
         backlogs = self.backlogs
         for curve in self.curves.values():
             curve.close(self.bins)
@@ -263,7 +287,9 @@ class _Tally:
             projector_lag_s=self.lag_s,
             peer_blocks=np.array([behind.left for behind in backlogs.behind]),
             curves={
-                (name, level): c.points[i] for name, c in self.curves.items() for i, level in enumerate(CURVES[name])
+                (name, level): curve.points[i]
+                for name, curve in self.curves.items()
+                for i, level in enumerate(CURVES[name])
             },
             histograms=self.histograms,
             block_intervals=self.block_intervals,
@@ -283,12 +309,12 @@ def ledger_series(
     bin_s: float = 60.0,
     rng: np.random.Generator | None = None,
 ) -> LedgerSeries:
-    """Send commands (chunks of sorted times) through *channel* and watch it in bins of *bin_s*.
+    """Simulate the commands created at *created_s* (sorted chunks) through *channel*, in bins of *bin_s*.
 
-    A command that comes while the database of the outbox fails is never written, and not counted.
+    A command that arrives while the outbox database is down is never written and is not counted.
     """
     written_s = (chunk[within(chunk, channel.outbox)] for chunk in created_s)
-    tally = _Tally(channel, bin_s, horizon_s)
-    for passage in passages(channel, tally.counting(written_s), horizon_s, rng):
-        tally.see(passage)
-    return tally.series()
+    builder = _Tally(channel, bin_s, horizon_s)
+    for span in passages(channel, builder.counting(written_s), horizon_s, rng):
+        builder.see(span)
+    return builder.series()

@@ -1,4 +1,4 @@
-"""Tables about the channels of a ledger: latencies, history, peers, and what was sent twice."""
+"""Result tables for simulated channels: latencies, history, peers, pauses and client outcomes."""
 
 from collections.abc import Sequence
 from dataclasses import asdict
@@ -13,7 +13,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.util.kernels.histogram import quantile
 
 PROBABILITIES = {"median_s": 0.5, "p90_s": 0.9, "p95_s": 0.95, "p99_s": 0.99, "p999_s": 0.999}
-ENOUGH = 100  # observations beyond a quantile; with fewer it says nothing
+ENOUGH = 100  # observations beyond a quantile that a meaningful estimate needs
 
 GIVEN_BY = ("gxsim run", "gxsim ledger")
 CHANNEL = Column("channel", str, "Name of the channel", "Channel")
@@ -124,15 +124,16 @@ LEDGER_CLIENTS = TableSchema(
 
 
 def ledger_table(series: Sequence[LedgerSeries]) -> Table:
-    """One row per channel and latency, with its quantiles; None where there is not enough data."""
+    """Build the ``ledger_latency`` table, with the quantiles of each latency of each channel."""
     return LEDGER_LATENCY.table(
-        {"channel": one.name, "latency": name, "count": int(histogram.sum()), **_quantiles(histogram)}
-        for one in series
-        for name, histogram in (*one.histograms.items(), ("block_interval", one.block_intervals))
+        {"channel": channel.name, "latency": name, "count": int(histogram.sum()), **_quantiles(histogram)}
+        for channel in series
+        for name, histogram in (*channel.histograms.items(), ("block_interval", channel.block_intervals))
     )
 
 
 def _quantiles(histogram: NDArray) -> dict[str, float | None]:
+    """Return the quantile cells for a latency *histogram*, with None where there are too few samples."""
     beyond = {name: int(histogram.sum()) * min(p, 1 - p) for name, p in PROBABILITIES.items()}
     return {
         name: float(quantile(histogram, p)) if beyond[name] >= ENOUGH else None for name, p in PROBABILITIES.items()
@@ -140,50 +141,52 @@ def _quantiles(histogram: NDArray) -> dict[str, float | None]:
 
 
 def ledger_history(series: Sequence[LedgerSeries]) -> Table:
-    """One row per channel and bin: the ledger over time."""
+    """Build the ``ledger`` table, with one row per channel and time bin."""
     rows: list[dict[str, Any]] = []
-    for one in series:
+    for channel in series:
         columns = {
-            "time_s": one.time_s,
-            "created": one.created,
-            "committed": one.committed,
-            "projected": one.projected,
-            "height": one.height,
-            "block_interval_s": _ratio(np.diff(one.time_s, prepend=0.0), one.blocks),
-            "transactions_per_block": _ratio(one.committed, one.blocks),
-            "outbox": one.outbox,
-            "uncommitted": one.uncommitted,
-            "most_outbox": one.most_outbox,
-            "most_uncommitted": one.most_uncommitted,
-            "projector_lag_s": one.projector_lag_s,
-        } | {f"{name}_p{100 * level:.0f}_s": points for (name, level), points in one.curves.items()}
+            "time_s": channel.time_s,
+            "created": channel.created,
+            "committed": channel.committed,
+            "projected": channel.projected,
+            "height": channel.height,
+            "block_interval_s": _ratio(np.diff(channel.time_s, prepend=0.0), channel.blocks),
+            "transactions_per_block": _ratio(channel.committed, channel.blocks),
+            "outbox": channel.outbox,
+            "uncommitted": channel.uncommitted,
+            "most_outbox": channel.most_outbox,
+            "most_uncommitted": channel.most_uncommitted,
+            "projector_lag_s": channel.projector_lag_s,
+        } | {f"{name}_p{100 * level:.0f}_s": points for (name, level), points in channel.curves.items()}
         for values in zip(*columns.values(), strict=True):
-            rows.append({"channel": one.name, **dict(zip(columns, map(_plain, values), strict=True))})
+            rows.append({"channel": channel.name, **dict(zip(columns, map(_plain, values), strict=True))})
     return LEDGER.table(rows)
 
 
-def _ratio(above: NDArray, below: NDArray) -> NDArray:
-    return np.divide(above, below, out=np.full(len(below), np.nan), where=below > 0)
+def _ratio(numerator: NDArray, denominator: NDArray) -> NDArray:
+    """Divide elementwise, giving NaN where the denominator is 0."""
+    return np.divide(numerator, denominator, out=np.full(len(denominator), np.nan), where=denominator > 0)
 
 
 def _plain(value: NDArray) -> float | int | None:
+    """Convert a numpy scalar to a Python number, or to None if it is NaN."""
     number = value.item()
     return None if number != number else number
 
 
 def peer_history(series: Sequence[LedgerSeries]) -> Table:
-    """One row per channel, peer and bin in which the peer's height changed or it was behind."""
+    """Build the ``ledger_peer_heights`` table, with a row for each bin in which a peer committed a block or lagged."""
     rows = []
-    for one in series:
-        behind = one.height - one.peer_height
-        for number, peer in enumerate(one.ledger.peers):
-            shown = np.flatnonzero((one.peer_blocks[number] > 0) | (behind[number] > LEVEL_BLOCKS))
+    for channel in series:
+        behind = channel.height - channel.peer_height
+        for number, peer in enumerate(channel.ledger.peers):
+            shown = np.flatnonzero((channel.peer_blocks[number] > 0) | (behind[number] > LEVEL_BLOCKS))
             rows += [
                 {
-                    "channel": one.name,
+                    "channel": channel.name,
                     "peer": peer,
-                    "time_s": float(one.time_s[i]),
-                    "height": int(one.peer_height[number, i]),
+                    "time_s": float(channel.time_s[i]),
+                    "height": int(channel.peer_height[number, i]),
                     "behind": int(behind[number, i]),
                 }
                 for i in shown
@@ -192,46 +195,48 @@ def peer_history(series: Sequence[LedgerSeries]) -> Table:
 
 
 def peer_table(series: Sequence[LedgerSeries]) -> Table:
-    """One row per channel and peer: its height at the end, how far it was behind, and how fast it caught up."""
+    """Build the ``ledger_peers`` table with each peer's final height, peak lag and catch-up rate."""
     return LEDGER_PEERS.table(
         {
-            "channel": one.name,
+            "channel": channel.name,
             "peer": peer,
             "organisation": organisation,
             "height": int(blocks.sum()),
-            "behind": arrears.blocks,
-            "behind_from_s": arrears.from_s,
-            "level_s": arrears.level_s,
-            "catch_up_per_s": arrears.catch_up_per_s,
+            "behind": lag.blocks,
+            "behind_from_s": lag.from_s,
+            "level_s": lag.level_s,
+            "catch_up_per_s": lag.catch_up_per_s,
         }
-        for one in series
-        for (peer, organisation), blocks, arrears in zip(
-            one.ledger.peers.items(), one.peer_blocks, one.arrears, strict=True
+        for channel in series
+        for (peer, organisation), blocks, lag in zip(
+            channel.ledger.peers.items(), channel.peer_blocks, channel.arrears, strict=True
         )
     )
 
 
 def pause_table(series: Sequence[LedgerSeries]) -> Table:
-    """One row per channel and pause of its event peer."""
-    return LEDGER_PAUSES.table({"channel": one.name, **asdict(pause)} for one in series for pause in one.pauses)
+    """Build the ``ledger_pauses`` table, with one row per interval in which a channel's event peer commits nothing."""
+    return LEDGER_PAUSES.table(
+        {"channel": channel.name, **asdict(pause)} for channel in series for pause in channel.pauses
+    )
 
 
 def client_table(series: Sequence[LedgerSeries]) -> Table:
-    """One row per channel: what clients lost, sent again, did twice, and had refused."""
+    """Build the ``ledger_clients`` table with each channel's lost, resubmitted, duplicated and rejected commands."""
     return LEDGER_CLIENTS.table(
         {
-            "channel": one.name,
-            "broadcast": one.ledger.broadcast,
-            "resubmission": one.ledger.resubmission,
-            "created": int(one.created.sum()),
-            "committed": int(one.committed.sum()),
-            "lost": one.lost,
-            "resubmitted": one.resubmitted,
-            "duplicates": one.duplicates,
-            "applied_twice": one.applied_twice,
-            "void": one.void,
-            "refused": one.refused,
-            "timed_out": one.timed_out,
+            "channel": channel.name,
+            "broadcast": channel.ledger.broadcast,
+            "resubmission": channel.ledger.resubmission,
+            "created": int(channel.created.sum()),
+            "committed": int(channel.committed.sum()),
+            "lost": channel.lost,
+            "resubmitted": channel.resubmitted,
+            "duplicates": channel.duplicates,
+            "applied_twice": channel.applied_twice,
+            "void": channel.void,
+            "refused": channel.refused,
+            "timed_out": channel.timed_out,
         }
-        for one in series
+        for channel in series
     )

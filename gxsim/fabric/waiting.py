@@ -1,4 +1,4 @@
-"""Transactions that are on their way into a block, as columns."""
+"""A columnar container for transactions that are not yet in a block."""
 
 from dataclasses import dataclass
 
@@ -8,11 +8,11 @@ from numpy.typing import NDArray
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Waiting:
-    """(transactions,) on their way into a block: when each passed what is behind it.
+    """Transactions in flight, as one array per timestamp. A time is NaN until that stage is passed.
 
-    ``read_s`` is when it was endorsed, which for an envelope sent again is long ago; ``answered_s`` when an orderer
-    last acknowledged it, ``acknowledged_s`` when one first did; ``original_s`` when an earlier try of the same command
-    was committed, inf for none.
+    ``read_s`` is when the transaction was endorsed, which may be long ago for a resubmitted envelope.
+    ``acknowledged_s`` and ``answered_s`` are the first and the latest response of an orderer. ``original_s`` is when an
+    earlier attempt of the same command was committed, or inf.
     """
 
     created_s: NDArray
@@ -29,34 +29,40 @@ class Waiting:
 
     @classmethod
     def fresh(cls, created_s: NDArray) -> "Waiting":
-        """Commands as they stand in the outbox, from ``arrival_s`` on."""
-        none, never = np.full(len(created_s), np.nan), np.full(len(created_s), np.inf)
-        columns = dict.fromkeys(cls.__slots__, none) | {"created_s": created_s, "arrival_s": created_s}
+        """Create new outbox entries, whose ``arrival_s`` is their creation time."""
+        unset, never = np.full(len(created_s), np.nan), np.full(len(created_s), np.inf)
+        columns = dict.fromkeys(cls.__slots__, unset) | {"created_s": created_s, "arrival_s": created_s}
         return cls(**columns | {"original_s": never, "attempts": np.zeros(len(created_s), np.int64)})
 
     def __len__(self) -> int:
         return len(self.created_s)
 
     def pick(self, rows: NDArray | slice) -> "Waiting":
+        """Select *rows* by mask, indices or slice."""
         return Waiting(**{name: getattr(self, name)[rows] for name in self.__slots__})
 
     def split(self, by: str, until_s: float) -> tuple["Waiting", "Waiting"]:
-        """What has its time *by* up to *until_s*, and the rest; sorted by it."""
+        """Split into the transactions whose column *by* is at most *until_s*, and the rest.
+
+        That column must be sorted.
+        """
         return self.parted(int(getattr(self, by).searchsorted(until_s, "right")))
 
     def parted(self, count: int) -> tuple["Waiting", "Waiting"]:
-        """The first *count*, and the rest."""
+        """Split into the first *count* transactions and the rest."""
         if count >= len(self):
             return self, NONE
         return (self.pick(slice(0, count)), self.pick(slice(count, None))) if count else (NONE, self)
 
     def merged(self, other: "Waiting") -> "Waiting":
-        """Both, by arrival."""
+        """Merge with *other* in order of ``arrival_s``. Both must be sorted by it."""
         if not len(self) or not len(other):
             return self if len(self) else other
-        both = joined([self, other])
+        combined = joined([self, other])
         return (
-            both if self.arrival_s[-1] <= other.arrival_s[0] else both.pick(np.argsort(both.arrival_s, kind="stable"))
+            combined
+            if self.arrival_s[-1] <= other.arrival_s[0]
+            else combined.pick(np.argsort(combined.arrival_s, kind="stable"))
         )
 
 
@@ -64,7 +70,7 @@ NONE = Waiting.fresh(np.empty(0))
 
 
 def joined(parts: list[Waiting]) -> Waiting:
-    """One after the other."""
+    """Concatenate *parts* in order."""
     filled = [part for part in parts if len(part)] or parts[:1]
     if len(filled) == 1:
         return filled[0]
