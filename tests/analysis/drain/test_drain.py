@@ -1,4 +1,4 @@
-"""``gxsim drain`` of a running cluster: which pods go, which budgets hold some of them, and what helps."""
+"""``gxsim drain`` on a snapshot: evictions, PDBs that block them, and fixes."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""``gxsim drain --all``, and the ranges and lasting outages of ``gxsim drain``."""
+"""``gxsim drain --all``, and the ranges and permanent outages of ``gxsim drain``."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""``gxsim optimise``: its figures against an exhaustive search, and its moves on the clock."""
+"""``gxsim optimise``: its metrics compared with an exhaustive search, and its simulated moves."""
 
 import json
 import math

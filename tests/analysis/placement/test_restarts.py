@@ -1,4 +1,4 @@
-"""Running pods that could not be created again: one thing is changed in a snapshot, and exactly these are named."""
+"""Running pods that could not be recreated: each test changes one thing in a snapshot and checks the affected pods."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""What keeps a cluster autoscaler from removing a node, by its FAQ and the defaults of its flags."""
+"""Scale-down blockers of the Cluster Autoscaler, according to its FAQ and default flags."""
 
 from pathlib import Path
 

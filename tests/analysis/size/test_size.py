@@ -1,4 +1,4 @@
-"""``gxsim size``: its answers against an exhaustive search, against ``place`` and ``whatif``, and in words."""
+"""``gxsim size``: its results compared with an exhaustive search, ``place`` and ``whatif``, and its output."""
 
 import functools
 import itertools

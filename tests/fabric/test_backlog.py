@@ -1,4 +1,4 @@
-"""Peaks and pauses are those of the run, wherever the ends of bins and the chosen moments fall."""
+"""Peaks and pauses are exact and do not depend on bin boundaries or sample times."""
 
 from dataclasses import replace
 from typing import Any

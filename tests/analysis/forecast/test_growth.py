@@ -1,4 +1,4 @@
-"""``forecast --growth``: the month in which room runs out is the one that ``whatif`` and ``headroom`` show."""
+"""``forecast --growth``: the month in which capacity runs out agrees with ``whatif`` and ``headroom``."""
 
 import json
 from datetime import date

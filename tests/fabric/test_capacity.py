@@ -1,4 +1,4 @@
-"""What a channel carries: closed forms against the pipeline, and what CPUs, policy, gateway and submitter do to it."""
+"""Channel capacity: closed forms compared with the pipeline, and the effects of CPUs, policy, gateway and submitter."""
 
 import math
 from dataclasses import replace

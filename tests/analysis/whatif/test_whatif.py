@@ -1,4 +1,4 @@
-"""What-if: figures before and after, and nothing moves that the change does not concern."""
+"""``gxsim whatif``: metrics before and after a change, which moves no unaffected pod."""
 
 import io
 import sys

@@ -1,4 +1,4 @@
-"""The chain of causes goes through a disk only if that lacks room, and on to what has filled it."""
+"""A chain of causes includes a disk only if it is full, and continues to what filled it."""
 
 from pathlib import Path
 from typing import Any

@@ -1,4 +1,4 @@
-"""The node at which users come in, in answers that take nodes away."""
+"""Commands that remove nodes keep the cluster's entry points."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""What the manifests and faults of a run give the peers of a channel, and what that does to its answer."""
+"""Peer resources derived from manifests and faults, and their effect on a channel's results."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""What kubectl top shows counts: in headroom, for memory that runs short, and in the advice about requests."""
+"""Usage from ``kubectl top``: its effect on headroom, out-of-memory kills and request advice."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A disk that no growth is about is not empty: what it holds is unknown."""
+"""The fill level of a disk without configured growth is unknown, not zero."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""``gxsim ledger --fit``: reports as Caliper writes them, what a round shows, and the costs that follow."""
+"""``gxsim ledger --fit``: parsing Caliper reports, classifying their rounds, and the fitted costs."""
 
 import html
 import json

@@ -1,4 +1,4 @@
-"""Pods and objects that a provisioner, a kubelet or the API server refuses do not count as running."""
+"""Pods and objects that a provisioner, a kubelet or the API server rejects do not count as running."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Headroom against the obvious loop: place one more until the scheduler refuses."""
+"""Headroom compared with a reference loop that places copies until one does not fit."""
 
 import dataclasses
 import json

@@ -1,4 +1,4 @@
-"""A change has the same effect on a running cluster however it is given: in one file, in steps, beside it, by diff."""
+"""A change has the same effect whether it is given in one file, in steps, with the snapshot or through ``diff``."""
 
 from collections import Counter
 

@@ -1,4 +1,4 @@
-"""What the input does not say is unknown, and no copy fits where nothing is scheduled."""
+"""Missing input gives an unknown result, and headroom is 0 when nothing can be scheduled."""
 
 import json
 from pathlib import Path

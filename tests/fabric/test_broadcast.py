@@ -1,4 +1,4 @@
-"""Clients of a channel: persistent streams at a leader change, what is lost, what is sent again and takes effect."""
+"""Clients of a channel: persistent streams during a leader change, lost commands and resubmissions."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""What the planning commands say about a cluster that runs: nothing moves that the change does not touch."""
+"""Planning commands on a snapshot: pods that a change does not affect stay on their nodes."""
 
 import json
 from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""What the verdict on a change says of pods that wait, run out of memory or could not be replaced."""
+"""The verdict on a change that leaves pods Pending, out of memory or impossible to recreate."""
 
 from pathlib import Path
 

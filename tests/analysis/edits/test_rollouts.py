@@ -1,4 +1,4 @@
-"""A change is rolled out by the controllers: what the API server refuses, what gets stuck, who makes room meanwhile."""
+"""Rollouts of a change: rejected updates, stuck workloads and preempted pods."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Channels of the documented cluster: where their parties are, when a peer can write, who vanishes with a node."""
+"""Channels of the documented cluster: component locations, peer availability and node failures."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Manifests of claims, Jobs and others beside a snapshot: what a server sets stays, what it refuses is left out."""
+"""PVC, Job and other manifests applied to a snapshot: server-set fields stay, and rejected updates are ignored."""
 
 import gzip
 import json

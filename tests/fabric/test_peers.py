@@ -1,4 +1,4 @@
-"""Peers of a channel: who gets blocks from orderers, how the others get them, and how a lost one comes back."""
+"""Block delivery to peers: from orderers, by gossip, and after a peer recovers."""
 
 from dataclasses import replace
 

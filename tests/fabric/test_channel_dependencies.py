@@ -1,4 +1,4 @@
-"""What a channel needs: the database of its outbox, orderers and peers that answer, blocks that it has not missed."""
+"""A channel's dependencies: its outbox database, responsive orderers and peers, and a complete sequence of blocks."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -10,7 +10,7 @@ import gxsim
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.fabric.channel import Channel, poisson
-from gxsim.fabric.commands import through_paths
+from gxsim.fabric.submitters import through_paths
 from gxsim.fabric.delivery import Orderer, pulled, streams
 from gxsim.fabric.hung_calls import Callees
 from gxsim.fabric.inputs import input_table

@@ -1,4 +1,4 @@
-"""What losses of nodes share is worked out once, and gives what each loss would give alone."""
+"""Incremental results for many node failures equal those computed separately for each."""
 
 import dataclasses
 import json
@@ -28,7 +28,7 @@ from gxsim.kube.controllers.workloads.stateful_set import POD_NAME_LABEL
 from gxsim.kube.scheduler import Profile
 from gxsim.kube.scheduler.signatures import Signatures
 from gxsim.kube.state import ClusterState, workload_of
-from gxsim.kube.state.node_lookup import NodeLookup
+from gxsim.kube.state.label_index import NodeLookup
 from gxsim.model.k8s.cluster import Claim, Cluster, CSINode, Volume, Workload
 from gxsim.model.k8s.metrics import HostUsage, Measured, Usage
 from gxsim.model.k8s.pod import PodAffinity, PodAffinityTerm, PodTemplate

@@ -1,4 +1,4 @@
-"""``gxsim size``: price against resilience, what limits an answer, shapes of a file, and the notebook's slider."""
+"""``gxsim size``: the resilience table, limiting constraints, shape files and the notebook's slider."""
 
 import runpy
 

@@ -1,4 +1,4 @@
-"""The times of ``gxsim drain`` as ranges, over the ends of the times of pods and over seeds; Jobs that it fails."""
+"""Ranges of drain times over pod timings and seeds, and Jobs that a drain fails."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Each connection of a channel, cut alone: the graph, the ledger and the reported cause agree on what stops."""
+"""Each connection of a channel is cut in turn: the graph, the ledger and the reported cause agree on the outage."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""The ledger pipeline: nothing is lost or doubled, outages stall it and it recovers, and a rate too high is found."""
+"""The ledger pipeline: no command is lost or duplicated, it recovers from outages, and overload is detected."""
 
 from dataclasses import replace
 
