@@ -12,7 +12,7 @@ PYTEST := $(BIN)/python -m pytest -n auto --dist worksteal
 # Without cached bytecode every process compiles gxsim and its dependencies again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test test-slow test-all check bench bench-parts docs notebooks history validate fit swarm fuzz clean
+.PHONY: demo test test-slow test-all check bench bench-parts docs site screenshots notebooks history validate fit swarm fuzz clean
 
 demo: $(RUNTIME)  ## fail a node of the bundled GX cluster, then show its headroom; exit code 1 means an outage
 	$(BIN)/gxsim lose srv1089624 -f gx --for 6h || test $$? = 1
@@ -52,14 +52,22 @@ fuzz: $(READY)  ## property tests on new examples, then 100 000 commands on muta
 	$(PYTEST) -m hypothesis --hypothesis-profile random
 	$(BIN)/python -m tests.support.fuzz $(if $(TIME),--time $(TIME)) $(if $(EXAMPLES),--examples $(EXAMPLES))
 
-docs: $(READY)  ## write what is generated from the code
+docs: $(READY)  ## regenerate the reference pages and the output of the examples, then build the site
 	$(BIN)/python docs/generate.py
+	$(BIN)/python docs/examples.py
+	$(MAKE) site
+
+site: $(READY)  ## build the manual in docs/_build; a broken link is an error
+	$(BIN)/sphinx-build --quiet --fail-on-warning --fresh-env docs docs/_build
+
+screenshots: $(READY)  ## recreate the pictures of the manual; needs Chromium
+	$(BIN)/python docs/screenshots.py
 
 notebooks: $(READY)  ## execute the notebooks and store their outputs
 	$(BIN)/python notebooks/execute.py
 
-history: $(READY)  ## replay the recorded incidents, and write docs/fabric/incidents.md and its figure in the README
-	$(BIN)/python docs/history_page.py
+history: $(READY)  ## replay the recorded incidents, and write docs/fabric/incidents.md
+	$(BIN)/python docs/incidents.py
 
 $(RUNTIME): pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and "gxsim needs Python 3.11 or newer; set PYTHON=")'

@@ -1,4 +1,4 @@
-# What shop.yaml does not say. The shop is made up, and so are these figures; docs/model.md explains each part.
+# What shop.yaml does not say. The shop is made up, and so are these figures; docs/guides/model.md explains each part.
 apiVersion: gxsim/v1alpha1
 kind: Model
 metadata: {name: shop}

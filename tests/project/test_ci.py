@@ -1,4 +1,4 @@
-"""The GitHub Action, the GitLab template and the pre-commit hook, run as docs/ci.md gives them."""
+"""The GitHub Action, the GitLab template and the pre-commit hook, run as docs/guides/ci-gate.md gives them."""
 
 import json
 import os
@@ -20,7 +20,7 @@ from gxsim.cli import github
 from tests.support.builders import write_files
 from tests.support.paths import ROOT
 
-PAGE = (ROOT / "docs/ci.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/guides/ci-gate.md").read_text(encoding="utf-8")
 ACTION = yaml.safe_load((ROOT / "action.yml").read_text(encoding="utf-8"))
 SHELL = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}", "PYTHONPATH": str(ROOT), "PYTHONUTF8": "1"}
 NODE = """---
@@ -239,7 +239,7 @@ def test_the_action_caches_its_own_environment_by_its_dependencies(tmp_path: Pat
 
 
 def test_the_page_names_every_input() -> None:
-    assert [name for name in ACTION["inputs"] if f"`{name}`" not in PAGE] == []
+    assert [name for name in ACTION["inputs"] if f"`{name}`" not in (ROOT / "docs/reference/ci.md").read_text()] == []
 
 
 @pytest.mark.slow

@@ -1,17 +1,20 @@
-"""What is generated is current, and what the README names exists."""
+"""The manual matches the code: generated pages, example output, links and names."""
 
-import importlib.util
 import re
-from types import ModuleType
+import runpy
+from types import SimpleNamespace
 
 import pytest
 
 from gxsim.loader.objects.objects import READERS
-from gxsim.model.k8s.export_command import EXPORT, EXPORTED_KINDS
+from gxsim.model.k8s.export_command import EXPORTED_KINDS
 from tests.support.paths import ROOT
 
-INPUT = ROOT / "docs" / "input.md"
-READ_BESIDE = {  # where a kind is read that is none of READERS
+DOCS = ROOT / "docs"
+GENERATE = SimpleNamespace(**runpy.run_path(str(DOCS / "generate.py")))
+EXAMPLES = SimpleNamespace(**runpy.run_path(str(DOCS / "examples.py")))
+PAGES = [*sorted(ROOT.glob("*.md")), *sorted(DOCS.rglob("*.md")), *sorted((ROOT / "scenarios").rglob("*.md"))]
+READ_BESIDE = {  # kinds without an entry in READERS, and where they are read
     "Namespace": "objects.cluster",
     "EndpointSlice": "endpoints",
     "Event": "objects.cluster",
@@ -25,63 +28,52 @@ READ_BESIDE = {  # where a kind is read that is none of READERS
 }
 
 
-@pytest.fixture(scope="module")
-def generated() -> ModuleType:
-    """The module that writes the generated pages."""
-    spec = importlib.util.spec_from_file_location("generate", ROOT / "docs" / "generate.py")
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
+@pytest.mark.slow
+@pytest.mark.parametrize("name", GENERATE.PAGES)
+def test_reference_page_is_current(name):
+    assert (DOCS / "reference" / f"{name}.md").read_text() == GENERATE.page_text(name), "run `make docs`"
 
 
-def test_the_field_reference_is_current(generated: ModuleType) -> None:
-    assert (ROOT / "docs" / "scenario.md").read_text() == generated.reference(), "run `make docs`"
+@pytest.mark.slow
+@pytest.mark.parametrize("page", EXAMPLES.pages_with_examples(), ids=lambda page: page.stem)
+def test_examples_print_what_the_page_shows(page):
+    assert page.read_text() == EXAMPLES.with_current_output(page), "run `make docs`"
 
 
-def test_the_page_about_tables_is_current(generated: ModuleType) -> None:
-    assert (ROOT / "docs" / "tables.md").read_text() == generated.table_reference(), "run `make docs`"
-
-
-def test_the_page_about_measures_is_current(generated: ModuleType) -> None:
-    assert (ROOT / "docs" / "measures.md").read_text() == generated.measure_reference(), "run `make docs`"
-
-
-def test_the_page_about_versions_is_current(generated: ModuleType) -> None:
-    assert (ROOT / "docs" / "versions.md").read_text() == generated.version_reference(), "run `make docs`"
-
-
-def test_a_snapshot_has_every_kind_that_decides_an_answer() -> None:
+def test_snapshot_has_every_kind_that_the_loader_reads():
     assert {kind.name for kind in EXPORTED_KINDS} == READERS.keys() | READ_BESIDE.keys()
 
 
-def test_the_prose_exports_what_the_help_says() -> None:
-    assert f"$ {EXPORT}\n" in INPUT.read_text()
+def test_linked_files_exist():
+    links = [(page, link) for page in PAGES for link in re.findall(r"\]\(([^)#:]+)(?:#[^)]*)?\)", page.read_text())]
+    assert links
+    assert [(page.name, link) for page, link in links if not (page.parent / link).exists()] == []
 
 
-def test_the_prose_says_what_each_kind_is_for() -> None:
-    uses: dict[str, list[str]] = {}
-    for kind in EXPORTED_KINDS:
-        uses.setdefault(kind.without, []).append(f"`{kind.short}`")
-    table = "\n".join(f"| {', '.join(names)} | {without} |" for without, names in uses.items())
-    assert f"\n|---|---|\n{table}\n\n" in INPUT.read_text(), f"expected\n{table}"
+def test_pages_that_the_source_cites_exist():
+    sections = "|".join(
+        ["quickstart", "guides/", "fabric/", "development/", "concepts/[a-z-]+[.]", "reference/[a-z-]+[.]"]
+    )
+    citation = re.compile(rf"(?<![\w/])docs/(?={sections})[\w/-]+\.md")
+    cited = {name for path in ROOT.glob("gxsim/**/*.py") for name in citation.findall(path.read_text())}
+    assert cited
+    assert [name for name in cited if not (ROOT / name).exists()] == []
 
 
-def test_every_file_the_prose_names_exists() -> None:
-    for page in (ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").glob("*.md"))):
-        for link in re.findall(r"\]\(([^)#:]+)(?:#[^)]*)?\)", page.read_text()):
-            assert (page.parent / link).exists(), f"{page.name} names {link}"
+def test_named_make_targets_exist():
+    targets = set(re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE))
+    named = {
+        word for page in PAGES for line in re.findall(r"`make ([a-z -]+)`", page.read_text()) for word in line.split()
+    }
+    assert named <= targets
 
 
-def test_every_make_target_the_readme_names_exists() -> None:
-    targets = set(re.findall(r"^([a-z]+):", (ROOT / "Makefile").read_text(), re.MULTILINE))
-    for page in (ROOT / "README.md", ROOT / "CONTRIBUTING.md"):
-        for line in re.findall(r"`make ([a-z ]+)`", page.read_text()):
-            assert set(line.split()) <= targets, f"{page.name}: make {line}"
-
-
-def test_the_architecture_page_names_existing_modules() -> None:
-    modules = re.findall(r"`([\w/]+\.py)`", (ROOT / "docs" / "architecture.md").read_text())
+def test_architecture_names_existing_modules():
+    modules = re.findall(r"`([\w/]+\.py)`", (DOCS / "development" / "architecture.md").read_text())
     assert modules
     assert [module for module in modules if not (ROOT / "gxsim" / module).exists()] == []
+
+
+def test_model_guide_shows_the_whole_example():
+    parts = re.findall(r"```yaml\n(  .*?)```", (DOCS / "guides" / "model.md").read_text(), re.DOTALL)
+    assert "\n".join(parts) == (DOCS / "example" / "model.yaml").read_text().partition("spec:\n")[2]

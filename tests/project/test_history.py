@@ -15,7 +15,7 @@ from gxsim.loader.scenario.kinds import bundled, find_scenario, incident_names, 
 from tests.support.loading import judge_expectations
 from tests.support.paths import ROOT
 
-PAGE = SimpleNamespace(**runpy.run_path(str(ROOT / "docs" / "history_page.py")))
+PAGE = SimpleNamespace(**runpy.run_path(str(ROOT / "docs" / "incidents.py")))
 NAMES = incident_names()
 DISAGREE = PAGE.LABELS["disagree"]
 SOURCE = re.compile(r"(gx-protocol-backend|gx-infra-arch): \S*[/.]\S+.*\b\d{1,2} (Nov|Dec) 2025")
@@ -24,20 +24,19 @@ FOR_DOCUMENTATION = [ipaddress.ip_network(f"{net}.0/24") for net in ("192.0.2", 
 
 @pytest.fixture(scope="module")
 def runs():
-    return PAGE.played()
+    return PAGE.replay()
 
 
 @pytest.mark.slow
 def test_the_incidents_agree_with_the_record_but_for_those_named_with_a_reason(runs):
-    failing = {name: PAGE.failing(run) for name, run in runs.items() if PAGE.failing(run)}
+    failing = {name: PAGE.failed_expectations(run) for name, run in runs.items() if PAGE.failed_expectations(run)}
     assert failing == {name: one["fails"] for name, one in DISAGREE.items()}
     assert all(one["why"] for one in DISAGREE.values())
 
 
 @pytest.mark.slow
-def test_the_page_and_the_figure_of_the_readme_are_current(runs):
-    assert (ROOT / "docs" / "history.md").read_text() == PAGE.page(runs), "run `make history`"
-    assert PAGE.FIGURE.findall((ROOT / "README.md").read_text()) == [PAGE.figure(runs)], "run `make history`"
+def test_the_page_is_current(runs):
+    assert PAGE.PATH.read_text() == PAGE.page(runs), "run `make history`"
 
 
 def test_each_of_the_27_incidents_is_replayed_or_listed_and_at_least_15_are_replayed():
@@ -83,7 +82,7 @@ def is_public(text):
 
 def test_no_file_about_the_incidents_has_an_address_or_the_home_folder_of_a_person():
     files = [*map(find_scenario, NAMES), *(bundled() / "gx" / "overlays" / "history").rglob("*.yaml")]
-    files += [bundled() / "gx" / "claims.yaml", ROOT / "docs" / "history.md", ROOT / "docs" / "history.yaml"]
+    files += [bundled() / "gx" / "claims.yaml", PAGE.PATH, ROOT / "docs" / "incidents.yaml"]
     for file in files:
         text = Path(file).read_text()
         assert re.findall(r"[\w.+-]+@[\w-]+\.[a-z]{2,}|/(?:home|Users)/\w+", text) == [], file

@@ -222,7 +222,8 @@ def test_the_page_keeps_text_as_text():
 def test_the_list_of_the_manual_is_judged():
     text = (EXAMPLE.parent / "guides" / "audit.md").read_text().partition("```yaml\n")[2].partition("```")[0]
     Path("claims.yaml").write_text(text)
-    verdicts = gxsim.audit(EXAMPLE, claims="claims.yaml").claims.columns["verdict"]
+    Path("shop.yaml").write_text((EXAMPLE / "shop.yaml").read_text())
+    verdicts = gxsim.audit("claims.yaml").claims.columns["verdict"]
     assert verdicts == ["holds", "contradicted", "holds"]
 
 

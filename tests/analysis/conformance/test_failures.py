@@ -47,10 +47,11 @@ def test_every_disagreement_is_explained(name: str) -> None:
 
 def test_the_stated_figure_is_what_the_explanations_leave_and_is_high_enough() -> None:
     """No run disagrees more than its rows say, so that the figure of all needs no second replay."""
-    (stated,) = re.findall(r"not blind: ([\d.]+) %\*\*, ([\d,]+) of ([\d,]+) checks", EXPLANATIONS.read_text())
-    percent, agreed, total = (float(number.replace(",", "")) for number in stated)
+    accuracy = (ROOT / "docs" / "concepts" / "accuracy.md").read_text()
+    (stated,) = re.findall(r"([\d,]+) of ([\d,]+) milestones \(([\d.]+)%\)", accuracy)
+    agreed, total, percent = (float(number.replace(",", "")) for number in stated)
     assert total - agreed == sum(map(explained, NAMES))
-    assert percent == round(100 * agreed / total, 2) >= 97
+    assert percent == round(100 * agreed / total, 1) >= 97
 
 
 @pytest.mark.slow

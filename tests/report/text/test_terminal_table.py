@@ -5,13 +5,12 @@ import re
 from collections import Counter
 
 import pytest
-from rich.cells import cell_len
 
 from gxsim.report.common.view import Answer
 from gxsim.report.terminal import Screen, terminal_lines
 from gxsim.report.text.column_widths import folded
 from gxsim.report.text.grid import Grid, Heading, row, telling
-from gxsim.report.text.wrapping import wrapped
+from gxsim.report.text.wrapping import width_of, wrapped
 
 WORDS = ("7", "128 ms", "node-a", "shop/web-5d8f7c9b6d-x2x4q", "no node fits:", "Insufficient", "数据库", "é–")
 
@@ -38,7 +37,7 @@ def test_every_word_of_every_cell_stands_whole_within_the_width(width):
         words = Counter(re.findall(r"\w+", " ".join(cell for cells in rows for cell in cells)))
         assert not words - Counter(re.findall(r"\w+", text)), seed
         assert text.count("128 ms") == words["128"], seed
-        assert max(map(cell_len, text.splitlines())) <= width, seed
+        assert max(map(width_of, text.splitlines())) <= width, seed
 
 
 def test_a_long_name_wraps_after_a_slash_or_a_hyphen_and_a_short_one_stays_whole():
