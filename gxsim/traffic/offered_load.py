@@ -1,4 +1,4 @@
-"""The stated load of each pod beside what it serves, over the time of a run: no request has to be played for it."""
+"""Compare the configured load of each pod with its capacity over a run, without simulating requests."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -13,9 +13,9 @@ from gxsim.util.kernels.intervals import at
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OfferedLoad:
-    """Arrays (times, replicas) of one stop: ``visits`` a second, the ``work`` (servers that they take) and ``servers``.
+    """The load on one stop as (times, replicas) arrays: ``visits`` per second, busy servers (``work``) and ``servers``.
 
-    Only the share ``reaching`` (times,) of that comes, where stops further up are saturated.
+    If upstream stops are saturated, only the share ``reaching`` (times,) of that load arrives.
     """
 
     visits: NDArray
@@ -25,48 +25,52 @@ class OfferedLoad:
 
     @property
     def utilisation(self) -> NDArray:
-        """(times, replicas) work over servers; 0 for a pod without servers, which serves nothing at any load."""
+        """Work divided by servers, as (times, replicas). It is 0 for a pod without servers, which serves nothing."""
         return np.divide(self.work, self.servers, out=np.zeros(self.work.shape), where=self.servers > 0)
 
 
 def offered_loads(plan: Plan, times_s: NDArray, rates: NDArray, visits: Mapping[int, NDArray]) -> list[OfferedLoad]:
-    """By stop, the load at *times_s*, between which no endpoint changes, of *rates* (times, routes, populations).
+    """Return the load on each stop at *times_s*, given the request *rates* (times, routes, populations).
 
-    *visits* are as in ``Measured``. A thread or connection is held as if nothing waited further on.
+    Endpoints must not change between *times_s*. *visits* is as in ``MeasuredLoad``. Threads and connections are assumed
+    to be held without downstream queueing.
     """
     shapes = [(len(times_s), len(stop.endpoints.replicas.node)) for stop in plan.stops]
     sent = [np.zeros(shape) for shape in shapes]
     work: list[dict[int, NDArray]] = [{} for _ in shapes]  # by stop and route
     edges = np.array([users.edge for users in plan.model.populations])
-    for alike in (edges == edge for edge in np.unique(edges)):
-        demands = demand_by_route(plan, Measured(rates=alike.astype(float), visits=visits), float(times_s[0]))
-        for route, number, each, each_s in demands:
-            rate = rates[:, route, alike].sum(axis=1, keepdims=True)
-            sent[number] += rate * each
-            work[number][route] = work[number].get(route, 0.0) + rate * each_s
+    for same_edge in (edges == edge for edge in np.unique(edges)):
+        demands = demand_by_route(plan, Measured(rates=same_edge.astype(float), visits=visits), float(times_s[0]))
+        for route, stop_index, per_request, per_request_s in demands:
+            rate = rates[:, route, same_edge].sum(axis=1, keepdims=True)
+            sent[stop_index] += rate * per_request
+            work[stop_index][route] = work[stop_index].get(route, 0.0) + rate * per_request_s
     loads, passing = {}, np.ones((len(plan.routes), len(times_s), 1))
-    for number in plan.order or range(len(plan.stops)):
-        servers, by_route = _servers(plan.stops[number], times_s), work[number]
-        whole = sum(by_route.values(), np.zeros(shapes[number]))
-        coming = sum((own * passing[route] for route, own in by_route.items()), np.zeros(shapes[number]))
-        reaching = _share(coming.sum(axis=1), whole.sum(axis=1))
-        loads[number] = OfferedLoad(visits=sent[number], work=whole, servers=servers, reaching=reaching)
-        served = np.minimum(1.0, _share(servers, coming))
-        for route, own in by_route.items():
-            passing[route, :, 0] *= _share((own * served).sum(axis=1), own.sum(axis=1))
-    return [loads[number] for number in range(len(plan.stops))]
+    for stop_index in plan.order or range(len(plan.stops)):
+        servers, by_route = _servers(plan.stops[stop_index], times_s), work[stop_index]
+        total = sum(by_route.values(), np.zeros(shapes[stop_index]))
+        arriving = sum(
+            (route_work * passing[route] for route, route_work in by_route.items()), np.zeros(shapes[stop_index])
+        )
+        reaching = _share(arriving.sum(axis=1), total.sum(axis=1))
+        loads[stop_index] = OfferedLoad(visits=sent[stop_index], work=total, servers=servers, reaching=reaching)
+        served = np.minimum(1.0, _share(servers, arriving))
+        for route, route_work in by_route.items():
+            passing[route, :, 0] *= _share((route_work * served).sum(axis=1), route_work.sum(axis=1))
+    return [loads[stop_index] for stop_index in range(len(plan.stops))]
 
 
-def _share(part: NDArray, whole: NDArray) -> NDArray:
-    return np.divide(part, whole, out=np.ones(whole.shape), where=whole > 0)
+def _share(part: NDArray, total: NDArray) -> NDArray:
+    """Divide *part* by *total*, giving 1 where the total is 0."""
+    return np.divide(part, total, out=np.ones(total.shape), where=total > 0)
 
 
 def _servers(stop: Stop, times_s: NDArray) -> NDArray:
-    """(times, replicas) servers, cores or connections; inf where the station's ``changes`` say how many there are."""
+    """Return the (times, replicas) servers, cores or connections of *stop*; inf if station ``changes`` set them."""
     servers = np.tile(stop.capacities, (len(times_s), 1))
     if any(change.servers is not None for change in stop.station.changes):
         return np.full(servers.shape, np.inf)
-    for replica, steps in enumerate(stop.over_time or ()):
-        when_s, counts = np.array(steps, float).reshape(-1, 2).T
+    for replica, schedule in enumerate(stop.over_time or ()):
+        when_s, counts = np.array(schedule, float).reshape(-1, 2).T
         servers[:, replica] = at(when_s, counts, times_s)
     return servers

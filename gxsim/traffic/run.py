@@ -1,5 +1,11 @@
-"""The traffic of a run: every request of every population through its path, on the timeline the cluster left."""
+"""Simulate every request of a run over the cluster's Timeline, with whichever engine the plan needs.
 
+The vectorized engine is faster and needs no compiler, so it is used unless requests feed back on each other. Random
+draws are hashes of the request's ID, so both engines give the same counts, however time is divided into chunks.
+"""
+
+import dataclasses
+import math
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from copy import copy
@@ -22,10 +28,10 @@ from gxsim.traffic.vectorized.tally import Tally
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
-REQUESTS_AT_ONCE = 800_000  # fewer, and each call does too little; more, and the arrays leave the cache
-FEW_VISITS = 10_000  # Python plays them in the time that it takes to load the compiled loop
-MANY_VISITS = 5_000_000  # from which on compiled queues save more than it takes to load them
-PIECES_OF_WAITING_USERS = 50  # for the progress; how many requests they send is not known before
+REQUESTS_AT_ONCE = 800_000  # with fewer, numpy's call overhead dominates; with more, arrays leave the CPU cache
+FEW_VISITS = 10_000  # Python simulates this many in the time that it takes to load the compiled loop
+MANY_VISITS = 5_000_000  # above this, compiled queues save more time than loading them takes
+PIECES_OF_WAITING_USERS = 50  # for progress reports; the number of closed-loop requests is not known in advance
 
 ASSUMPTIONS = (
     "Each step serves a request before it calls the next. A waiting thread is held only if the Model says so.",
@@ -58,10 +64,10 @@ ASSUMPTIONS = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Traffic:
-    """What was counted: ``tally`` by population and slot.
+    """The result of simulating requests. ``tally`` holds the counts by population and slot.
 
-    ``writes_s`` are the times, in order, at which writes were done at the last step of their path, by that step's name;
-    none unless they were asked for.
+    ``writes_s`` maps the last step of each writing path to the sorted times at which its writes completed. It is empty
+    unless ``keep_writes`` was set.
     """
 
     plan: Plan
@@ -72,12 +78,15 @@ class Traffic:
     writes_s: Mapping[str, NDArray]
     has_all_routes: bool = True
 
-    def of_routes(self, numbers: Sequence[int]) -> "Traffic":
-        """The requests of some routes; what is counted by stop or by population stays that of all."""
-        tally, plan = copy(self.tally), replace(self.plan, routes=tuple(self.plan.routes[n] for n in numbers))
+    def of_routes(self, route_indices: Sequence[int]) -> "Traffic":
+        """Return a copy restricted to some routes. Counts by stop or by population still cover all routes."""
+        tally, plan = (
+            copy(self.tally),
+            replace(self.plan, routes=tuple(self.plan.routes[index] for index in route_indices)),
+        )
         for name in ("sent", "outcomes", "histograms", "latency_s", "answers"):
-            setattr(tally, name, getattr(tally, name)[list(numbers)])
-        tally.steps = [tally.steps[number] for number in numbers]
+            setattr(tally, name, getattr(tally, name)[list(route_indices)])
+        tally.steps = [tally.steps[index] for index in route_indices]
         return replace(self, plan=plan, tally=tally, has_all_routes=False)
 
 
@@ -92,38 +101,80 @@ def run_traffic(
     keep_writes: bool = False,
     progress: Callable[[float], None] | None = None,
 ) -> Traffic:
-    """Send every request from 0 to *until_s* (None: the horizon) and follow it to its end.
+    """Send all requests from 0 to *until_s* (default: the horizon) and follow each to its end.
 
-    *clock_s* is the time of day at the start; *keep_writes* fills ``writes_s`` for the ledger. Queues are exact; pieces
-    of time only bound memory. Requests under way at the horizon are served as if nothing changed any more. Raises
-    ScenarioError for a model without users or paths, or with paths that lead nowhere. *health* is that of the
-    run, where it is worked out already.
+    *clock_s* is the time of day at the start. *keep_writes* fills ``writes_s`` for the ledger. Pass the *health* of the
+    run if it is already computed. *progress* is called with the simulated time.
+
+    Queues are exact: time is processed in chunks only to bound memory. Requests in flight at the end are served as if
+    nothing changed any more. Raise ScenarioError if the Model has no users or paths, or a path cannot be simulated.
     """
     if not model.populations or not any(path.share > 0 for path in model.paths):
         raise ScenarioError("model", "no requests are configured; add populations, and paths with a share")
     end_s = timeline.horizon_s if until_s is None else until_s
     plan = plan_traffic(model, timeline, health)
     load = stated_load(model.populations, clock_s, end_s)
-    cut = with_load_changes(slots(plan, end_s), load)
-    sources = [Source(plan, timeline, number, clock_s, streams) for number in range(len(model.populations))]
-    rate = sum(p.rate * max((c.factor for c in p.profile), default=1.0) for p in model.populations)
-    has_waiting = any(population.users for population in model.populations)
-    pieces = max(PIECES_OF_WAITING_USERS if has_waiting else 1, int(np.ceil(rate * end_s / REQUESTS_AT_ONCE)))
+    time_slots = with_load_changes(slots(plan, end_s), load)
+    sources = [Source(plan, timeline, index, clock_s, streams) for index in range(len(model.populations))]
+    rate = sum(
+        users.rate * max((change.factor for change in users.profile), default=1.0) for users in model.populations
+    )
+    is_closed_loop = any(population.users for population in model.populations)
+    chunks = max(PIECES_OF_WAITING_USERS if is_closed_loop else 1, int(np.ceil(rate * end_s / REQUESTS_AT_ONCE)))
     visits = rate * end_s * max(len(route.stops) for route in plan.routes)
     with ExitStack() as stack, step(SIMULATE, "requests") as requests:
-        moving: Flow | Loop
+        engine: Flow | Loop
         if plan.feeds_back:
-            is_large = has_waiting or visits > FEW_VISITS
-            loop = Loop(plan, sources, streams, cut.edges_s, keep_writes=keep_writes, compiled=is_large)
-            moving = stack.enter_context(loop)
+            is_large = is_closed_loop or visits > FEW_VISITS
+            loop = Loop(plan, sources, streams, time_slots.edges_s, keep_writes=keep_writes, compiled=is_large)
+            engine = stack.enter_context(loop)
         else:
-            moving = Flow(plan, sources, streams, cut.edges_s, keep_writes=keep_writes, compiled=visits > MANY_VISITS)
-        for piece_end_s in np.linspace(0.0, end_s, pieces + 1)[1:].tolist():
-            moving.advance(piece_end_s)
-            requests.advance(piece_end_s, end_s)
+            engine = Flow(
+                plan, sources, streams, time_slots.edges_s, keep_writes=keep_writes, compiled=visits > MANY_VISITS
+            )
+        for chunk_end_s in np.linspace(0.0, end_s, chunks + 1)[1:].tolist():
+            engine.advance(chunk_end_s)
+            requests.advance(chunk_end_s, end_s)
             if progress is not None:
-                progress(piece_end_s)
-        tally = moving.finish()
-    cut = with_cold_caches(cut, plan, tally.warm_s)
-    writes_s = {name: np.sort(np.concatenate(times)) for name, times in (moving.written_s or {}).items()}
-    return Traffic(plan=plan, load=load, slots=cut, tally=tally, horizon_s=end_s, writes_s=writes_s)
+                progress(chunk_end_s)
+        tally = engine.finish()
+    time_slots = with_cold_caches(time_slots, plan, tally.warm_s)
+    writes_s = {name: np.sort(np.concatenate(times)) for name, times in (engine.written_s or {}).items()}
+    return Traffic(plan=plan, load=load, slots=time_slots, tally=tally, horizon_s=end_s, writes_s=writes_s)
+
+
+LEVELS = (0.1, 0.3, 0.5, 0.7, 0.8, 0.9, 0.95)  # as shares of the saturation rate
+REQUESTS_PER_LEVEL = 200_000
+
+
+def load_curve(
+    model: Model, timeline: Timeline, seed: int, *, rate: float, saturation_rate: float, calm_s: float
+) -> list[tuple[float, Traffic]]:
+    """Simulate *model* at each of ``LEVELS`` and return (request rate, traffic) pairs.
+
+    *rate* is the model's own total rate. Load grows by adding clients rather than making each busier. No run is longer
+    than *baseline_s*, the time until the first fault. All levels use the same random numbers, so they differ only in
+    rate. The list is empty if *rate* is 0 or there is no finite, positive saturation rate.
+    """
+    if rate == 0 or not 0 < saturation_rate < math.inf:
+        return []
+    curve, health = [], Health(timeline, model)
+    for level in LEVELS:
+        factor = level * saturation_rate / rate
+        populations = tuple(
+            dataclasses.replace(
+                users,
+                rate=users.rate * factor,
+                clients=max(1, round(users.clients * factor)),
+                users=math.ceil(users.users * factor),
+            )
+            for users in model.populations
+        )
+        until_s = min(calm_s, REQUESTS_PER_LEVEL / (level * saturation_rate))
+        scaled = dataclasses.replace(model, populations=populations)
+        traffic = run_traffic(scaled, timeline, Streams(seed), health=health, until_s=until_s)
+        is_closed_loop = any(
+            population.users for population in populations
+        )  # closed-loop users send less as latency grows
+        curve.append((traffic.tally.sent.sum() / until_s if is_closed_loop else rate * factor, traffic))
+    return curve

@@ -23,13 +23,12 @@ from gxsim.simulation.dependencies.graph import PATH
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.results.ranges import Figures
 from gxsim.simulation.results.scope import Scope, scope_of
-from gxsim.traffic.load_curve import load_curve
 from gxsim.traffic.results.request_failures import Failures
 from gxsim.traffic.results.request_ranges import path_figures
 from gxsim.traffic.results.retried import bridged_tables
 from gxsim.traffic.results.saturation import capacity_of
 from gxsim.traffic.results.tables import compared_table, sweep_table, tables_of
-from gxsim.traffic.run import Traffic, run_traffic
+from gxsim.traffic.run import Traffic, load_curve, run_traffic
 from gxsim.util.rng import Streams
 
 if TYPE_CHECKING:

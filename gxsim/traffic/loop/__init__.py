@@ -1,5 +1,9 @@
-"""The event loop for requests whose fate changes what other requests meet; ``run.Loop`` drives it.
+"""The discrete-event engine, for plans in which one request's outcome affects others. Start with ``run``.
 
-Its functions are plain Python over the dataclasses of ``structs``. ``compiled`` turns the same functions into machine
-code, so they keep to what numba takes: numbers, arrays, those dataclasses, and no recursion.
+It handles held threads, connection pools, retries, nginx upstreams, closed-loop users, cold caches, per-pod rate limits
+and repeated steps. ``events`` is the main loop, and ``calls`` and ``users`` handle the events.
+
+The functions are plain Python over the dataclasses in ``structs``. ``compiled`` turns the same functions into machine
+code, so they may only use what numba supports: numbers, arrays and those dataclasses, without recursion. numba is used
+because it installs as a wheel, whereas C or Cython would need a compiler on the user's machine.
 """

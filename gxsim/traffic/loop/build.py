@@ -1,4 +1,4 @@
-"""The world of the event loop, from the plan of a run; what the loop counts goes into the arrays of a ``Tally``."""
+"""Convert a traffic plan into the structs of the event loop. Their counters share memory with a ``RequestCounts``."""
 
 import math
 from collections.abc import Sequence
@@ -60,12 +60,12 @@ from gxsim.util.kernels.service_times import DISTRIBUTIONS, balanced_share, erla
 from gxsim.util.kernels.uptime import Windows, both
 from gxsim.util.rng import Streams
 
-MOST_CALLS = 5_000_000 * TIMES  # under way at one time; each takes some 400 bytes
+MOST_CALLS = 5_000_000 * TIMES  # in flight at once; each takes about 400 bytes
 WRITES_AT_ONCE = 1 << 16
 NO_FLOATS, NO_INTS, NO_FLAGS = np.empty(0), np.empty(0, np.int64), np.empty(0, bool)
 ALWAYS = Spans(edges_s=NO_FLOATS)
 NOT_PINNED = Pinned(times_s=NO_FLOATS, found=np.empty((0, 0, 0), np.int64))
-# What the words of proxy_next_upstream mean; limit_req and a full pod answer with 503.
+# The causes that each proxy_next_upstream condition covers. limit_req and a full pod respond with 503.
 NEXT_ON = {
     nginx.ERROR: (DEAD_POD, LOST),
     nginx.TIMEOUT: (DEAD_NODE, DENIED, HANGING_POD, TIMED_OUT),
@@ -75,26 +75,28 @@ NEXT_ON = {
 
 
 def world_of(plan: Plan, sources: Sequence[Source], streams: Streams, tally: Tally, *, keep_writes: bool) -> World:
-    """The world before the first request; every chance has the salt that ``Flow`` gives it."""
-    stages = [stage_of(plan, number, streams, tally.edges_s) for number in range(len(plan.stops))]
+    """Build the state of the loop before the first request, with the same random salts as the vectorized engine."""
+    stages = [stage_of(plan, index, streams, tally.edges_s) for index in range(len(plan.stops))]
     addresses = np.cumsum([len(plan.node_names), *(source.noun.clients for source in sources)]).tolist()
     stops = [_stop(plan, stage, tally) for stage in stages]
     pods = 1 + max(int(stop.endpoints.replicas.pod.max(initial=0)) for stop in plan.stops)
-    nowhere = replace(blank(Replica), node=OUTSIDE, pod=OUTSIDE, end_s=math.inf, hung_until_s=NO_FLOATS)
-    routes = [_route(plan, number, stages, stops, tally) for number in range(len(plan.routes))]
+    external = replace(blank(Replica), node=OUTSIDE, pod=OUTSIDE, end_s=math.inf, hung_until_s=NO_FLOATS)
+    routes = [_route(plan, index, stages, stops, tally) for index in range(len(plan.routes))]
     _add_limits(plan, routes, addresses[-1])
     return World(
         agenda=Agenda(),
         routes=routes,
         route_shares=np.cumsum([route.path.share for route in plan.routes], dtype=float),
         stops=stops,
-        populations=[_population(plan, source, first) for source, first in zip(sources, addresses, strict=False)],
-        entries=[replace(nowhere, node=node) for node in range(len(plan.node_names))],
-        outside=nowhere,
+        populations=[
+            _population(plan, source, first_address) for source, first_address in zip(sources, addresses, strict=False)
+        ],
+        entries=[replace(external, node=node) for node in range(len(plan.node_names))],
+        outside=external,
         node_s=_floats(plan.node_s),
         down_s=_floats(plan.down_s),
         down=np.ascontiguousarray(plan.down),
-        links=[_link(one, len(plan.node_names), pods) for one in plan.degradations if one.action in LINK_ACTIONS],
+        links=[_link(fault, len(plan.node_names), pods) for fault in plan.degradations if fault.action in LINK_ACTIONS],
         link_salt=salt_of(streams.take("traffic/links")),
         route_salt=salt_of(streams.take("traffic/routes")),
         retry_salt=salt_of(streams.take("traffic/retries")),
@@ -123,14 +125,17 @@ def _ints(values: NDArray) -> NDArray:
 
 
 def _spans(windows: Windows | None) -> Spans:
+    """Flatten *windows* into alternating start and end times. None means always."""
     return ALWAYS if windows is None else Spans(edges_s=np.append(windows.ravel(), math.inf))
 
 
 def _among(causes: Sequence[int]) -> NDArray:
+    """Return a mask over ``CAUSES`` that is True at the indices *causes*."""
     return np.isin(np.arange(len(CAUSES)), causes)
 
 
 def _limit(rate: float, *, burst: int, delay: int, shape: tuple[int, int]) -> Limit:
+    """Create an empty limit_req state for *rate* requests per second. *shape* is (zones, client addresses)."""
     excess, last_ms = np.zeros(shape, np.int64), np.zeros(shape, np.int64)
     return Limit(rate_milli=max(1, round(1000 * rate)), burst=burst, delay=delay, excess=excess, last_ms=last_ms)
 
@@ -139,10 +144,11 @@ def _limit(rate: float, *, burst: int, delay: int, shape: tuple[int, int]) -> Li
 
 
 def _stop(plan: Plan, stage: Stage, tally: Tally) -> Stop:
-    stop, station, number = stage.stop, stage.stop.station, stage.number
+    """Build the struct for one stop, with its replicas and nginx balancers."""
+    stop, station, stop_index = stage.stop, stage.stop.station, stage.number
     replicas = len(stop.endpoints.replicas.node)
     weights = np.arange(1.0, station.pages + 1) ** -station.page_skew
-    made = Stop(
+    loop_stop = Stop(
         replicas=[],
         service=_service(station, stage.salts.service),
         is_plain=not (station.holds or station.changes or station.places or stop.cores is not None),
@@ -166,22 +172,26 @@ def _stop(plan: Plan, stage: Stage, tally: Tally) -> Stop:
         hit_ratio=station.hit_ratio,
         hit_salt=stage.salts.hit,
         page_shares=np.cumsum(weights / weights.sum()) if station.pages else NO_FLOATS,
-        warm_s=tally.warm_s[number],
-        sums=tally.replicas[number],
-        held_s=tally.held_s[tally.held[number]] if station.holds else np.empty((0, 0)),
-        busy_s=tally.busy_s[number],
-        last_s=tally.last_s[number],
-        worked_s=tally.moved_s[number],
-        unserved=tally.unserved[number],
-        unlisted=tally.unlisted[number],
+        warm_s=tally.warm_s[stop_index],
+        sums=tally.replicas[stop_index],
+        held_s=tally.held_s[tally.held[stop_index]] if station.holds else np.empty((0, 0)),
+        busy_s=tally.busy_s[stop_index],
+        last_s=tally.last_s[stop_index],
+        worked_s=tally.moved_s[stop_index],
+        unserved=tally.unserved[stop_index],
+        unlisted=tally.unlisted[stop_index],
     )
-    made.replicas = [_replica(stage, made, *one) for one in enumerate(stop.over_time or [None] * replicas)]
+    loop_stop.replicas = [
+        _replica(stage, loop_stop, *numbered_schedule)
+        for numbered_schedule in enumerate(stop.over_time or [None] * replicas)
+    ]
     if station.upstream is not None and stop.edge is None:
-        _add_balancers(plan, stage, made)
-    return made
+        _add_balancers(plan, stage, loop_stop)
+    return loop_stop
 
 
 def _service(station: Station, salt: int) -> Service:
+    """Choose the service time distribution of *station* and compute its parameters."""
     kind = usual(station.scv) if station.distribution == "auto" else station.distribution
     phases = erlang_phases(station.scv) if kind == "erlang" else 1
     kind = "lognormal" if phases > MOST_PHASES else kind
@@ -196,6 +206,10 @@ def _service(station: Station, salt: int) -> Service:
 
 
 def _tries(station: Station) -> Tries | None:
+    """Build the retry policy for calls to *station* from its ``upstream`` or ``retries``.
+
+    Return None without either.
+    """
     if upstream := station.upstream:
         return Tries(
             most=upstream.tries,
@@ -223,24 +237,25 @@ def _tries(station: Station) -> Tries | None:
     return None
 
 
-def _replica(stage: Stage, stop: Stop, number: int, over_time: Cores | None) -> Replica:
+def _replica(stage: Stage, stop: Stop, index: int, schedule: Cores | None) -> Replica:
+    """Build the struct for replica *index*. Unless the stop is plain FIFO, its end is a change that drops all calls."""
     replicas, station = stage.stop.endpoints.replicas, stage.stop.station
-    servers, changes = _servers(stage, number, over_time)
+    servers, changes = _servers(stage, index, schedule)
     replica = Replica(
-        number=number,
-        node=int(replicas.node[number]),
-        pod=int(replicas.pod[number]),
-        end_s=float(replicas.end_s[number]),
+        number=index,
+        node=int(replicas.node[index]),
+        pod=int(replicas.pod[index]),
+        end_s=float(replicas.end_s[index]),
         stop=stop,
-        room=_spans(stage.stop.room.get(number)),
-        needs_met=_spans(stage.stop.needs_met.get(number)),
+        room=_spans(stage.stop.room.get(index)),
+        needs_met=_spans(stage.stop.needs_met.get(index)),
         servers=servers,
         changes=changes,
         change=replace(blank(Event), kind=structs.CHANGE),
         wake=replace(blank(Event), kind=structs.WAKE),
         ends_s=np.empty(station.servers if stop.is_plain else 0),
         sharing=Agenda(),
-        pages=np.zeros(station.pages, bool) if stage.stop.starts_empty[number] else NO_FLAGS,
+        pages=np.zeros(station.pages, bool) if stage.stop.starts_empty[index] else NO_FLAGS,
         hung_until_s=np.zeros(station.servers if stop.is_pool else 0),
     )
     replica.change.replica = replica.wake.replica = replica
@@ -251,10 +266,10 @@ def _replica(stage: Stage, stop: Stop, number: int, over_time: Cores | None) -> 
     return replica
 
 
-def _servers(stage: Stage, replica: int, over_time: Cores | None) -> tuple[float, list[Change]]:
-    """The servers, cores or connections with which *replica* begins, and what changes them."""
-    if over_time is not None:
-        (_, first), *later = over_time
+def _servers(stage: Stage, replica: int, schedule: Cores | None) -> tuple[float, list[Change]]:
+    """Return the servers, cores or connections that *replica* starts with, and the later changes to them."""
+    if schedule is not None:
+        (_, first), *later = schedule
         return first, [
             Change(time_s=at_s, until_s=at_s, servers=cores, work=structs.FINISHED, keeps_queue=True)
             for at_s, cores in later
@@ -264,21 +279,21 @@ def _servers(stage: Stage, replica: int, over_time: Cores | None) -> tuple[float
     station = stage.now.disrupted[replica]
     return len(station.free), [
         Change(
-            time_s=one.time_s,
-            until_s=one.until_s or one.time_s,
-            servers=one.servers,
-            work=structs.WORK.index(one.work),
-            keeps_queue=one.keeps_queue,
+            time_s=disruption.time_s,
+            until_s=disruption.until_s or disruption.time_s,
+            servers=disruption.servers,
+            work=structs.WORK.index(disruption.work),
+            keeps_queue=disruption.keeps_queue,
         )
-        for one in station.changes
+        for disruption in station.changes
     ]
 
 
 def _add_balancers(plan: Plan, stage: Stage, stop: Stop) -> None:
-    """One for each process of each node that calls *stop*."""
+    """Give *stop* one nginx balancer for each worker process on each node that calls it."""
     upstream, pods = stage.stop.station.upstream, len(stage.stop.endpoints.replicas.names)
     assert upstream is not None
-    calls = [(route, step) for route in plan.routes for step, one in enumerate(route.stops) if one == stage.number]
+    calls = [(route, step) for route in plan.routes for step, index in enumerate(route.stops) if index == stage.number]
     nodes = {node for route, step in calls for node in _calling_nodes(plan, route, step)}
     stop.workers = max(_workers(plan, route, step) for route, step in calls)
 
@@ -293,15 +308,17 @@ def _add_balancers(plan: Plan, stage: Stage, stop: Stop) -> None:
 
 
 def _calling_nodes(plan: Plan, route: planned.Route, step: int) -> Sequence[int]:
+    """Return the row indices of the nodes from which *step* can be called."""
     if route.callers[step] == USER:
         return range(len(plan.node_names))
     return plan.stops[route.stops[route.callers[step]]].endpoints.replicas.node.tolist()
 
 
 def _workers(plan: Plan, route: planned.Route, step: int) -> int:
-    """How many processes of a node call *step*, each with its own counts of failures and connections.
+    """Return how many processes per node call *step*, each with its own counts of failures and connections.
 
-    They share these only with the directive ``zone``, which has no default (ngx_http_upstream_module).
+    nginx workers share these counts only with the ``zone`` directive, which is off by default
+    (ngx_http_upstream_module).
     """
     upstream, caller = plan.stops[route.stops[step]].station.upstream, route.callers[step]
     edge = plan.stops[route.stops[caller]] if caller != USER else None
@@ -311,9 +328,10 @@ def _workers(plan: Plan, route: planned.Route, step: int) -> int:
 # ---- routes ----------------------------------------------------------------------------------------------------------
 
 
-def _route(plan: Plan, number: int, stages: Sequence[Stage], stops: Sequence[Stop], tally: Tally) -> Route:
-    route, path = plan.routes[number], plan.routes[number].path
-    made = Route(
+def _route(plan: Plan, route_index: int, stages: Sequence[Stage], stops: Sequence[Stop], tally: Tally) -> Route:
+    """Build the struct for one route, with its steps and the pseudo-step of the user."""
+    route, path = plan.routes[route_index], plan.routes[route_index].path
+    loop_route = Route(
         user=blank(Step),
         steps=[],
         retries=path.retries,
@@ -322,17 +340,19 @@ def _route(plan: Plan, number: int, stages: Sequence[Stage], stops: Sequence[Sto
         lookup_timeout_s=route.lookup_timeout_s,
         patience_s=path.patience_s or math.inf,
         writes=path.writes,
-        number=number,
+        number=route_index,
     )
-    waits = _bits(structs.SEND) | _bits(structs.BACK) * (path.patience_s is not None)
-    made.user = replace(made.user, number=USER, route=made, stop=stops[route.stops[0]], in_order=waits)
+    ordered_events = _bits(structs.SEND) | _bits(structs.BACK) * (path.patience_s is not None)
+    loop_route.user = replace(
+        loop_route.user, number=USER, route=loop_route, stop=stops[route.stops[0]], in_order=ordered_events
+    )
     groups = {step: group for group in route.groups.values() for step in range(group.first, group.past)}
-    for step, stop in enumerate(stops[one] for one in route.stops):
+    for step, stop in enumerate(stops[index] for index in route.stops):
         group = groups.get(step)
-        made.steps.append(
+        loop_route.steps.append(
             Step(
                 number=step,
-                route=made,
+                route=loop_route,
                 stop=stop,
                 caller=route.callers[step],
                 visit=route.stops[:step].count(route.stops[step]),
@@ -343,23 +363,24 @@ def _route(plan: Plan, number: int, stages: Sequence[Stage], stops: Sequence[Sto
                 limits=[],
                 sees_client=step in route.seeing_clients,
                 views=_views(plan, route, step, stages[route.stops[step]]),
-                resolves=_resolves(plan, number, step),
+                resolves=_resolves(plan, route_index, step),
                 filter=_filter(route.denials[step]) if step in route.denials else None,
                 in_order=_in_order(stop, is_joined=group is not None),
-                sums=tally.steps[number][step],
+                sums=tally.steps[route_index][step],
             )
         )
-    return made
+    return loop_route
 
 
 def _add_limits(plan: Plan, routes: Sequence[Route], addresses: int) -> None:
-    """Give each step the rate limit of its station, and a first step those of its path; a zone is made once."""
+    """Give each step the rate limit of its station, and each first step those of its path. Equal zones are shared."""
     zones = dict[tuple[int, object], Limit]()
-    for route, made in zip(plan.routes, routes, strict=True):
-        for stop, step in zip(route.stops, made.steps, strict=True):
-            own = enumerate(route.path.rate_limits if step.caller == USER else ())
+    for route, loop_route in zip(plan.routes, routes, strict=True):
+        for stop, step in zip(route.stops, loop_route.steps, strict=True):
+            path_limits = enumerate(route.path.rate_limits if step.caller == USER else ())
             limits = {
-                (limit.zone or (made.number, place), limit.rate, limit.burst, limit.delay) for place, limit in own
+                (limit.zone or (loop_route.number, position), limit.rate, limit.burst, limit.delay)
+                for position, limit in path_limits
             }
             if limit := plan.stops[stop].station.rate_limit:
                 limits.add((limit.zone, limit.rate, limit.burst, limit.delay))
@@ -376,51 +397,53 @@ def _bits(*kinds: int) -> int:
 
 
 def _in_order(stop: Stop, *, is_joined: bool) -> int:
-    """The events of a call that other calls can tell from earlier or later ones."""
+    """Return a bit mask of the event kinds that affect other calls at *stop*, and so must run in order of time."""
     matters = {
         structs.SEND: len(stop.turns) or stop.tries is not None,
         structs.SERVED: len(stop.page_shares),
         structs.DONE: stop.holds,
         structs.BACK: is_joined or stop.tries is not None,
     }
-    return _bits(structs.ARRIVE, structs.ENTER, *(kind for kind, is_so in matters.items() if is_so))
+    return _bits(structs.ARRIVE, structs.ENTER, *(kind for kind, applies in matters.items() if applies))
 
 
 def _views(plan: Plan, route: planned.Route, step: int, stage: Stage) -> list[View]:
-    stop, known = plan.stops[route.stops[step]], dict[int, View]()
-    found = [planned.found_from(plan, route, step, node) for node in range(len(plan.node_names))]
+    """Return the endpoints of *step* as seen from each node. Nodes that see the same share one struct."""
+    stop, views = plan.stops[route.stops[step]], dict[int, View]()
+    by_node = [planned.found_from(plan, route, step, node) for node in range(len(plan.node_names))]
     pinned = stage.pinned.get(planned.is_external(plan, route, step), NOT_PINNED)
-    for endpoints in found:
-        if id(endpoints) not in known:
-            known[id(endpoints)] = View(
+    for endpoints in by_node:
+        if id(endpoints) not in views:
+            views[id(endpoints)] = View(
                 count=_ints(endpoints.count),
                 target=_ints(endpoints.target),
                 pinned=_ints(pinned.found),
                 pinned_s=_floats(pinned.times_s),
                 peers=_peers(plan, stop, endpoints),
             )
-    return [known[id(endpoints)] for endpoints in found]
+    return [views[id(endpoints)] for endpoints in by_node]
 
 
 def _peers(plan: Plan, stop: planned.Stop, endpoints: Endpoints) -> list[nginx.Peers]:
-    """In each epoch the pods that an upstream knows, with the weights of their nodes."""
+    """List the pods that the nginx upstream knows in each epoch, with their node weights. Empty without an upstream."""
     upstream, peers = stop.station.upstream, list[nginx.Peers]()
     if upstream is None:
         return peers
     for epoch, count in enumerate(endpoints.count.tolist()):
         pods = endpoints.owner[epoch, :count]
-        weights = [upstream.weights.get(plan.node_names[home], 1) for home in endpoints.home[epoch, pods].tolist()]
+        weights = [upstream.weights.get(plan.node_names[node], 1) for node in endpoints.home[epoch, pods].tolist()]
         peers.append(nginx.peers_of(pods.tolist(), weights))
     return peers
 
 
-def _resolves(plan: Plan, number: int, step: int) -> list[Spans]:
-    route = plan.routes[number]
+def _resolves(plan: Plan, route_index: int, step: int) -> list[Spans]:
+    """Return when each calling replica has the address of *step*. An empty list means that all always have it."""
+    route = plan.routes[route_index]
     if route.callers[step] == USER:
         return []
     callers = plan.stops[route.stops[route.callers[step]]].endpoints.replicas
     if step not in route.lookups or not (plan.dns_works or plan.dns_reached):
-        connected = plan.connected.get((number, step))
+        connected = plan.connected.get((route_index, step))
         return [_spans(connected.get(replica)) for replica in range(len(callers.node))] if connected else []
     always, ends = np.array([[-math.inf, math.inf]]), zip(callers.node.tolist(), callers.pod.tolist(), strict=True)
     return [_spans(both(plan.dns_works.get(node, always), plan.dns_reached.get(pod, always))) for node, pod in ends]
@@ -437,13 +460,14 @@ def _filter(denials: Denials) -> Filter:
 
 
 def _population(plan: Plan, source: Source, first_address: int) -> Population:
+    """Build the struct for the users of *source*, whose client addresses are numbered from *first_address*."""
     users, retries, limits = source.noun, source.noun.retries, dict[str, Limit]()
     edges, nodes = [plan.stops[route.stops[0]].edge for route in plan.routes], int(max(source.answers[1])) + 1
     for edge in (edge for edge in edges if edge is not None and edge.rate_limit):
         rate = edge.rate_limit or 0.0
         limits[edge.name] = _limit(rate, burst=edge.burst, delay=edge.delay, shape=(nodes, users.clients))
     causes = [1 + FAILURES.index(name) for name in (retries.failures or FAILURES)] if retries else []
-    causes += [DENIED] if DEAD_NODE in causes else []  # users cannot tell the two apart
+    causes += [DENIED] if DEAD_NODE in causes else []  # a dropped packet looks like a dead node
     tries = Tries(
         most=1 + (retries.attempts if retries else 0),
         for_s=math.inf,
@@ -470,8 +494,8 @@ def _population(plan: Plan, source: Source, first_address: int) -> Population:
         phases=source.phases,
         ttl_s=_floats(source.ttl_s),
         spreads=[
-            Spread(times_s=_floats(one.times_s), count=_ints(one.count), nodes=_ints(one.nodes))
-            for one in source.spreads
+            Spread(times_s=_floats(spread.times_s), count=_ints(spread.count), nodes=_ints(spread.nodes))
+            for spread in source.spreads
         ],
         limits=[limits.get(edge.name if edge else "", blank(Limit)) for edge in edges],
         tries=tries,
@@ -481,7 +505,8 @@ def _population(plan: Plan, source: Source, first_address: int) -> Population:
     )
 
 
-def _link(fault: Degradation, nodes: int, pods: int) -> Link:
+def _link(fault: Degradation, node_count: int, pod_count: int) -> Link:
+    """Convert a network *fault* into masks over *node_count* nodes and *pod_count* pods."""
     near, far = fault.near, fault.far or Ends()
 
     def flags(rows: Sequence[int], count: int) -> NDArray:
@@ -494,10 +519,10 @@ def _link(fault: Degradation, nodes: int, pods: int) -> Link:
         spread=fault.spread,
         begin_s=fault.begin_s,
         end_s=fault.end_s,
-        near_nodes=flags(near.nodes, nodes),
-        near_pods=flags(near.pods, pods),
-        far_nodes=flags(far.nodes, nodes),
-        far_pods=flags(far.pods, pods),
+        near_nodes=flags(near.nodes, node_count),
+        near_pods=flags(near.pods, pod_count),
+        far_nodes=flags(far.nodes, node_count),
+        far_pods=flags(far.pods, pod_count),
         far_is_rest=fault.far is None,
         in_pods=bool(near.pods or far.pods),
         acts_out=fault.direction != "from",

@@ -1,15 +1,15 @@
-"""Hits and misses; a cache that has started empty has a page once a request for it has been answered."""
+"""Decide cache hits and misses. A cache that starts cold gains a page once a request that missed it succeeds."""
 
 from gxsim.traffic.loop.draws import chance_of
 from gxsim.traffic.loop.structs import Call, Replica
 from gxsim.util.kernels.arrays import count_up_to
 from gxsim.util.kernels.keyed import uniform
 
-WARM = 0.99  # chosen: of the hits that a cache had before it lost its pages
+WARM = 0.99  # assumed: a cache is warm once it has regained this share of its hits
 
 
 def is_hit(call: Call) -> bool:
-    """Whether the replica of *call* has the answer; if that only lacks the page, *call* remembers so."""
+    """Return True if *call* hits the cache. If it misses only because the cache is cold, record the page in *call*."""
     stop, replica = call.step.stop, call.replica
     if uniform(stop.hit_salt, chance_of(call), 0) >= stop.hit_ratio:
         return False
@@ -23,7 +23,7 @@ def is_hit(call: Call) -> bool:
 
 
 def fill(cache: Replica, page: int, now_s: float) -> None:
-    """*cache* has *page* from now on."""
+    """Add *page* to *cache*, and record the time if that makes it warm."""
     stop = cache.stop
     if cache.pages[page] or now_s > cache.end_s:
         return

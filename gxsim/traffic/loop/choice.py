@@ -1,4 +1,4 @@
-"""Which endpoint a call finds: kube-proxy's pick, a connection that is kept open, or the choice of an upstream."""
+"""Pick the endpoint of a call: by kube-proxy, by a persistent connection, or by an nginx upstream."""
 
 from gxsim.traffic.loop.draws import chance_of
 from gxsim.traffic.loop.links import is_call_denied, is_severed
@@ -9,33 +9,34 @@ from gxsim.util.kernels.keyed import uniform
 from gxsim.util.kernels.upstream import NO_PEER, Peers, choose, meet
 
 
-def holds_at(spans: Spans, at_s: float) -> bool:
-    """Whether *at_s* lies in one of *spans*."""
-    return len(spans.edges_s) == 0 or count_up_to(spans.edges_s, at_s) & 1 == 1
+def holds_at(windows: Spans, at_s: float) -> bool:
+    """Return True if *at_s* lies in one of *windows*. Windows without any edge cover all times."""
+    return len(windows.edges_s) == 0 or count_up_to(windows.edges_s, at_s) & 1 == 1
 
 
 def found_by(world: World, call: Call, at_s: float, attempt: int) -> int:
-    """The replica that the *attempt*-th connection of *call* leads to, or why it leads to none, as in ``Endpoints``."""
+    """Return the replica index that one connection *attempt* of *call* reaches, or a negative target code."""
     stop, node = call.step.stop, call.origin.node
     view, epoch = call.step.views[node], count_up_to(stop.times_s, at_s) - 1
     if stop.is_edge:
         return view.target[epoch, stop.column[node]]
-    found = _chosen(call, view, epoch, at_s) if len(stop.balancers) else _picked(call, view, epoch, at_s, attempt)
-    if found >= 0 and len(world.links) and is_severed(world, call.origin, stop.replicas[found], at_s):
+    target = _chosen(call, view, epoch, at_s) if len(stop.balancers) else _picked(call, view, epoch, at_s, attempt)
+    if target >= 0 and len(world.links) and is_severed(world, call.origin, stop.replicas[target], at_s):
         return SILENT
-    return FILTERED if found >= 0 and is_call_denied(call, found, at_s) else found
+    return FILTERED if target >= 0 and is_call_denied(call, target, at_s) else target
 
 
 def _picked(call: Call, view: View, epoch: int, at_s: float, attempt: int) -> int:
+    """Return the target of a random persistent connection if there is one, or else a random or round-robin endpoint."""
     stop, node, count = call.step.stop, call.origin.node, view.count[epoch]
     if len(view.pinned):
         drawn = uniform(stop.connection_salt, chance_of(call), attempt)
         moment = count_up_to(view.pinned_s, at_s) - 1
-        kept = view.pinned[moment, node, int(drawn * view.pinned.shape[2])]
-        if kept < 0 and len(call.origin.hung_until_s):
-            kept = _free_in_pool(call, view, moment, drawn, at_s)
-        if kept != EMPTY:
-            return kept
+        target = view.pinned[moment, node, int(drawn * view.pinned.shape[2])]
+        if target < 0 and len(call.origin.hung_until_s):
+            target = _free_in_pool(call, view, moment, drawn, at_s)
+        if target != EMPTY:
+            return target
     if count == 0:
         return view.target[epoch, -1]
     if len(stop.turns):
@@ -45,23 +46,29 @@ def _picked(call: Call, view: View, epoch: int, at_s: float, attempt: int) -> in
 
 
 def _free_in_pool(call: Call, view: View, moment: int, drawn: float, at_s: float) -> int:
-    """What *call* finds on the *drawn* connection of its pool, or on the next on which no other call hangs."""
+    """Return the target of the *drawn* pool connection, or of the next one on which no other call is hanging.
+
+    A dead connection is then marked as occupied until this call times out.
+    """
     pool, route, tries = call.origin, call.step.route, call.step.stop.tries
-    size, kept = int(pool.servers), EMPTY
-    for passed in range(size):
-        connection = (int(drawn * size) + passed) % size
-        kept = view.pinned[moment, pool.node, connection * view.pinned.shape[2] // size]
-        if kept >= 0 or kept == EMPTY:
+    size, target = int(pool.servers), EMPTY
+    for offset in range(size):
+        connection = (int(drawn * size) + offset) % size
+        target = view.pinned[moment, pool.node, connection * view.pinned.shape[2] // size]
+        if target >= 0 or target == EMPTY:
             break
         if pool.hung_until_s[connection] <= at_s:
-            wait_s = route.connect_timeout_s if kept == SILENT else route.answer_timeout_s
+            wait_s = route.connect_timeout_s if target == SILENT else route.answer_timeout_s
             pool.hung_until_s[connection] = at_s + (wait_s if tries is None else min(wait_s, tries.timeout_s))
             break
-    return kept
+    return target
 
 
 def _chosen(call: Call, view: View, epoch: int, at_s: float) -> int:
-    """Each request comes to any worker process of its caller; each client has a /24 of its own."""
+    """Let the nginx balancer of the call's worker process pick an untried peer, and return its target.
+
+    For ip_hash, each client counts as a separate /24 network.
+    """
     stop, peers = call.step.stop, view.peers[epoch]
     worker = call.worker % call.step.workers
     call.balancer = balancer = stop.balancers[call.origin.node * stop.workers + worker]
@@ -73,6 +80,7 @@ def _chosen(call: Call, view: View, epoch: int, at_s: float) -> int:
 
 
 def _mark_tried(call: Call, is_tried: bool) -> None:
+    """Set or clear the balancer's "tried" flag for each peer that *call* has already tried."""
     record = call.tried
     while record is not None:
         call.balancer.tried[record.peer] = is_tried
@@ -80,7 +88,7 @@ def _mark_tried(call: Call, is_tried: bool) -> None:
 
 
 def _place_of(peers: Peers, peer: int) -> int:
-    place = 0
-    while peers.names[place] != peer:
-        place += 1
-    return place
+    position = 0
+    while peers.names[position] != peer:
+        position += 1
+    return position

@@ -1,8 +1,8 @@
-"""The loop as machine code: its dataclasses become C structs, and numba compiles its functions as they are written.
+"""Compile the event loop with numba, unchanged, by laying out its dataclasses as C structs.
 
-A struct is a row of 64-bit words: one for a number, a truth value or the address of another struct (0: None); for an
-array or a list its address and its shape. Arrays are not copied, so that Python sees what the loop counts. Numba keeps
-the machine code in its cache on disk, until one of the source files changes.
+A struct is a row of 64-bit words. A number, a bool or a pointer to another struct (0 for None) takes one word. An array
+or list takes its address and its shape. Arrays are not copied, so Python sees what the loop counts. Numba caches the
+machine code on disk until a source file changes.
 """
 
 import hashlib
@@ -32,8 +32,8 @@ from gxsim.traffic.loop import event_heap as agenda
 from gxsim.util.kernels import keyed, upstream
 from gxsim.util.kernels.arrays import Floats, Ints
 
-# Nothing here owns an array, so that no reference is counted; a division by zero is not looked for. No function is
-# called from C, and its wrapper for that would be one more copy of all that is inlined into it.
+# Nothing here owns an array, so reference counting is off, and so are checks for division by zero. No function is
+# called from C, and a C wrapper would be another copy of everything that is inlined.
 OPTIONS = {"_nrt": False, "error_model": "numpy", "no_cfunc_wrapper": True}
 WORD, ADDRESS = ir.IntType(64), ir.IntType(8).as_pointer()
 NUMBERS = {int: types.int64, float: types.float64, bool: types.boolean}
@@ -41,7 +41,7 @@ Run = Callable[[int, NDArray, NDArray, float], int]
 
 
 class StructType(types.Type):
-    """The address of an instance of one dataclass, or None."""
+    """The numba type of a nullable pointer to an instance of one dataclass."""
 
     def __init__(self, struct: type):
         self.struct = struct
@@ -53,12 +53,12 @@ class StructType(types.Type):
 
 @cache
 def layout(struct: Any) -> tuple[dict[str, tuple[int, types.Type]], int]:
-    """The first word and the type of each field of *struct*, and how many words it has."""
-    found, words = {}, 0
+    """Return the word offset and numba type of each field of the dataclass *struct*, and its size in words."""
+    offsets, words = {}, 0
     for name, hint in typing.get_type_hints(struct, include_extras=True).items():
-        found[name] = words, (kind := _type_of(hint))
+        offsets[name] = words, (kind := _type_of(hint))
         words += 1 + kind.ndim if isinstance(kind, types.Array) else 1
-    return found, words
+    return offsets, words
 
 
 def _type_of(hint: Any) -> types.Type:
@@ -76,7 +76,10 @@ def _type_of(hint: Any) -> types.Type:
 
 
 class Memory:
-    """*root* and all that it refers to as structs, the first at ``address``; they last as long as this does."""
+    """A copy of *root* and everything that it references as C structs, valid while this object lives.
+
+    The root is at ``address``.
+    """
 
     def __init__(self, root: Any):
         self._words: dict[int, NDArray] = {}
@@ -87,6 +90,7 @@ class Memory:
             self._write(self._waiting.pop())
 
     def _address_of(self, value: Any) -> int:
+        """Return the address of the struct or list *value*, allocating it on first use. None is 0."""
         if value is None:
             return 0
         if id(value) not in self._words:
@@ -96,9 +100,10 @@ class Memory:
         return self._words[id(value)].ctypes.data
 
     def _write(self, value: Any) -> None:
+        """Fill the words allocated for *value* from its fields or elements."""
         words = self._words[id(value)]
         if isinstance(value, list):
-            words[:] = [self._address_of(item) for item in value]
+            words[:] = [self._address_of(element) for element in value]
             return
         for name, (first, kind) in layout(value.__class__)[0].items():
             field = getattr(value, name)
@@ -117,7 +122,7 @@ class Memory:
                 words.view(np.float64 if kind == types.float64 else np.int64)[first] = field
 
 
-# ---- what numba does with structs ------------------------------------------------------------------------------------
+# ---- teaching numba to use structs ----------------------------------------------------------------------------------
 
 
 @register_model(StructType)
@@ -135,22 +140,24 @@ class _Fields(AttributeTemplate):
 
 
 def _place(builder: Any, struct: Any, word: int, kind: Any) -> Any:
+    """Emit a pointer of LLVM type *kind* to the word with offset *word* in *struct*."""
     return builder.bitcast(builder.gep(struct, [WORD(word)], inbounds=True), kind.as_pointer())
 
 
 @lower_getattr_generic(StructType)
 def _get(context: Any, builder: Any, struct_type: StructType, struct: Any, name: str) -> Any:
+    """Emit the code that reads the field *name* of a struct. An array field becomes a view of its memory."""
     first, kind = layout(struct_type.struct)[0][name]
     if not isinstance(kind, types.Array):
         return context.unpack_value(builder, kind, _place(builder, struct, first, context.get_data_type(kind)))
-    item = context.get_data_type(kind.dtype)
+    element_type = context.get_data_type(kind.dtype)
     shape = [builder.load(_place(builder, struct, first + 1 + axis, WORD)) for axis in range(kind.ndim)]
-    strides = [WORD(context.get_abi_sizeof(item))]
+    strides = [WORD(context.get_abi_sizeof(element_type))]
     for length in reversed(shape[1:]):
         strides.insert(0, builder.mul(strides[0], length))
     array, data = (
         context.make_array(kind)(context, builder),
-        builder.load(_place(builder, struct, first, item.as_pointer())),
+        builder.load(_place(builder, struct, first, element_type.as_pointer())),
     )
     context.populate_array(array, data=data, shape=shape, strides=strides, itemsize=strides[-1], meminfo=None)
     return array._getvalue()
@@ -158,10 +165,11 @@ def _get(context: Any, builder: Any, struct_type: StructType, struct: Any, name:
 
 @lower_setattr_generic(StructType)
 def _set(context: Any, builder: Any, signature: Any, arguments: Any, name: str) -> None:
+    """Emit the code that assigns to the field *name* of a struct."""
     (struct_type, given), (struct, value) = signature.args, arguments
     first, kind = layout(struct_type.struct)[0][name]
-    place = _place(builder, struct, first, context.get_data_type(kind))
-    context.pack_value(builder, kind, context.cast(builder, value, given, kind), place)
+    pointer = _place(builder, struct, first, context.get_data_type(kind))
+    context.pack_value(builder, kind, context.cast(builder, value, given, kind), pointer)
 
 
 @lower_cast(types.none, StructType)
@@ -171,7 +179,10 @@ def _null(context: Any, builder: Any, given: Any, wanted: Any, value: Any) -> An
 
 @lower_cast(StructType, types.Optional)
 def _to_optional(context: Any, builder: Any, given: Any, wanted: Any, value: Any) -> Any:
-    """Numba wraps what is None on one way and a struct on another, and has to know that 0 is None."""
+    """Cast a struct pointer to numba's Optional, so that a null pointer is None.
+
+    Numba needs this where a variable is None in one branch and a struct in another.
+    """
     optional = context.make_helper(builder, wanted)
     optional.data, optional.valid = value, cgutils.is_not_null(builder, value)
     return optional._getvalue()
@@ -193,10 +204,12 @@ def _is_same(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
     return builder.icmp_unsigned("==", *arguments)
 
 
-# ---- what Python and machine code do in ways of their own ------------------------------------------------------------
+# ---- functions that differ between Python and machine code ----------------------------------------------------------
 
 
 def _allocation(struct: type) -> Any:
+    """Return a numba overload that allocates a zeroed *struct* with calloc."""
+
     def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         calloc = cgutils.get_or_insert_function(builder.module, ir.FunctionType(ADDRESS, [WORD, WORD]), "calloc")
         address = builder.call(calloc, [WORD(layout(struct)[1]), WORD(8)])
@@ -209,25 +222,29 @@ def _allocation(struct: type) -> Any:
 
 
 @intrinsic
-def _free(context: Any, made: StructType) -> Any:
+def _free(context: Any, struct_type: StructType) -> Any:
+    """Emit a call to free for a struct that ``_allocation`` created."""
+
     def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         free = cgutils.get_or_insert_function(builder.module, ir.FunctionType(ir.VoidType(), [ADDRESS]), "free")
         builder.call(free, [builder.bitcast(arguments[0], ADDRESS)])
         return context.get_dummy_value()
 
-    return types.none(made), generate
+    return types.none(struct_type), generate
 
 
 @intrinsic
 def _world_at(context: Any, address: types.Type) -> Any:
+    """Emit a cast from the integer *address* to a pointer to the ``World`` struct."""
+
     def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         return builder.inttoptr(arguments[0], WORD.as_pointer())
 
     return StructType(structs.World)(address), generate
 
 
-def _uniform(salt, ident, draw):  # type: ignore[no-untyped-def]  # numba wants the signature of the lambda below
-    """``keyed.uniform`` in numbers that wrap round by themselves."""
+def _uniform(salt, ident, draw):  # type: ignore[no-untyped-def]  # numba requires the signature of the lambda below
+    """Compute ``keyed.uniform`` with unsigned 64-bit integers, which wrap around without masking."""
     hashed = np.uint64(ident) * keyed.GOLDEN + np.uint64(salt) + np.uint64(draw) * np.uint64(keyed.DRAW)
     hashed = (hashed ^ (hashed >> keyed.MIX[0][0])) * keyed.MIX[0][1]
     hashed = (hashed ^ (hashed >> keyed.MIX[1][0])) * keyed.MIX[1][1]
@@ -244,25 +261,25 @@ REPLACED: dict[Callable, Callable] = {
 
 # ---- compiling -------------------------------------------------------------------------------------------------------
 
-# The loop is one function in the end, which saves a third of its time. These are large, and rare or called from many
-# places: copies of them would only take longer to compile.
+# Inlining the loop into one function saves a third of its time. These functions are large, and either rare or called
+# from many places, so inlining them would only slow down compilation.
 NOT_INLINED = (
     *(agenda.move, agenda.remove, links.is_severed, upstream.choose, upstream.meet, upstream.done),
     *(calls.time_out, queues.change, queues.wake, queues.lose, events.run),
 )
 
 
-def _functions_of(first: Callable) -> list[Callable]:
-    """*first* and all functions of gxsim that it calls, itself or through others."""
-    found = [first]
-    for function in found:
+def _functions_of(root: Callable) -> list[Callable]:
+    """List *root* and all Python functions that it calls, directly or indirectly."""
+    functions = [root]
+    for function in functions:
         called = () if function in REPLACED else map(function.__globals__.get, function.__code__.co_names)
-        found += [one for one in dict.fromkeys(filter(inspect.isfunction, called)) if one not in found]
-    return found
+        functions += [callee for callee in dict.fromkeys(filter(inspect.isfunction, called)) if callee not in functions]
+    return functions
 
 
 def _sources(functions: list[Callable]) -> Iterator[bytes]:
-    """All that decides the machine code: the files of *functions* and of the structs, and the constants they use."""
+    """Yield everything that determines the machine code: the source files of *functions*, and their constants."""
     for module in sorted({__name__, *(function.__module__ for function in functions)}):
         yield Path(inspect.getfile(sys.modules[module])).read_bytes()
     for function in functions:
@@ -271,7 +288,7 @@ def _sources(functions: list[Callable]) -> Iterator[bytes]:
 
 
 class _Notice(event.Listener):
-    """Says once that compiling has begun."""
+    """Logs one warning when numba starts to compile."""
 
     is_said = False
 
@@ -281,12 +298,12 @@ class _Notice(event.Listener):
         self.is_said = True
 
     def on_end(self, _: object) -> None:
-        """Its end needs no word."""
+        """Do nothing; numba's listener interface requires this method."""
 
 
 @cache
 def entry() -> Any:
-    """``events.run`` for the address of a world, compiled or read from the cache."""
+    """Compile ``events.run`` to take the address of a ``World``, or load it from numba's cache."""
     functions = _functions_of(events.run)
     for function in functions:
         if function in REPLACED:
@@ -298,9 +315,9 @@ def entry() -> Any:
     def run_at(address: int, job: int, times_s: NDArray, idents: NDArray, until_s: float) -> int:
         return events.run(_world_at(address), job, times_s, idents, until_s)
 
-    run_at.__qualname__ += f"_{digest[:16]}"  # numba names its cache after this, and looks only at this file's age
+    run_at.__qualname__ += f"_{digest[:16]}"  # numba keys its cache by this name, and checks only this file's age
     compiled = numba.njit(error_model="numpy", no_cfunc_wrapper=True)(run_at)
-    with suppress(RuntimeError):  # no folder can be written: every process compiles for itself
+    with suppress(RuntimeError):  # no writable cache folder: each process compiles for itself
         compiled.enable_caching()
     with event.install_listener("numba:compile", _Notice()):
         compiled.compile((types.int64, types.int64, _type_of(Floats), _type_of(Ints), types.float64))
@@ -308,6 +325,6 @@ def entry() -> Any:
 
 
 def compiled_run(world: structs.World) -> Run:
-    """``events.run`` on a copy of *world* that shares its arrays."""
+    """Return the compiled ``events.run``, bound to a C copy of *world* that shares its arrays."""
     memory, run_at = Memory(world), entry()
     return lambda job, times_s, idents, until_s: run_at(memory.address, job, times_s, idents, until_s)

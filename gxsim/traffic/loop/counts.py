@@ -1,4 +1,4 @@
-"""What the loop counts of visits, work and requests, into the arrays of a ``Tally``."""
+"""Record visits, work and responses in the arrays that the loop shares with ``RequestCounts``."""
 
 from gxsim.traffic.loop.structs import WRITTEN, Call, Replica, World
 from gxsim.traffic.vectorized.tally import SERVICE, TRAVEL, VISITS, WAIT
@@ -7,21 +7,21 @@ from gxsim.util.kernels.histogram import bin_of
 
 
 def count_visit(call: Call, service_s: float, now_s: float) -> None:
-    """*call* has had *service_s* of a server; the rest of its time in the pod until *now_s* was waiting."""
-    of_stop, of_step, replica, key = call.step.stop.sums, call.step.sums, call.replica.number, call.key
+    """Count a visit that received *service_s* of service. The rest of its time in the pod until *now_s* is waiting."""
+    stop_sums, step_sums, replica, key = call.step.stop.sums, call.step.sums, call.replica.number, call.key
     travel_s, wait_s = call.arrived_s - call.left_s, max(now_s - service_s - call.arrived_s, 0.0)
-    of_stop[VISITS, replica, key] += 1
-    of_stop[TRAVEL, replica, key] += travel_s
-    of_stop[WAIT, replica, key] += wait_s
-    of_stop[SERVICE, replica, key] += service_s
-    of_step[VISITS, key] += 1
-    of_step[TRAVEL, key] += travel_s
-    of_step[WAIT, key] += wait_s
-    of_step[SERVICE, key] += service_s
+    stop_sums[VISITS, replica, key] += 1
+    stop_sums[TRAVEL, replica, key] += travel_s
+    stop_sums[WAIT, replica, key] += wait_s
+    stop_sums[SERVICE, replica, key] += service_s
+    step_sums[VISITS, key] += 1
+    step_sums[TRAVEL, key] += travel_s
+    step_sums[WAIT, key] += wait_s
+    step_sums[SERVICE, key] += service_s
 
 
 def count_work(world: World, replica: Replica, from_s: float, to_s: float, servers: float) -> None:
-    """So many *servers* of *replica* were busy from *from_s* to *to_s*."""
+    """Record that *servers* of *replica* were busy from *from_s* to *to_s*, split over the slots in between."""
     stop, edges_s, number = replica.stop, world.edges_s, replica.number
     stop.busy_s[number] += servers * (to_s - from_s)
     stop.last_s[number] = max(stop.last_s[number], to_s)
@@ -34,7 +34,10 @@ def count_work(world: World, replica: Replica, from_s: float, to_s: float, serve
 
 
 def slot_at(world: World, at_s: float) -> int:
-    """The slot of time that has *at_s*; one more than there are after the last. Most times are near the one before."""
+    """Return the slot that contains *at_s*, or the number of slots if it is after the last.
+
+    The previous result is tried first, because consecutive times are usually close.
+    """
     edges_s, slot = world.edges_s, world.slot
     if not (slot + 1 < len(edges_s) and edges_s[slot] <= at_s < edges_s[slot + 1]):
         world.slot = count_up_to(edges_s, at_s) - 1
@@ -42,14 +45,14 @@ def slot_at(world: World, at_s: float) -> int:
 
 
 def count_write(world: World, call: Call, now_s: float) -> None:
-    """*call*, the last of a request that writes, is served."""
+    """Record the time and route of a completed write, for the ledger."""
     count = world.counts[WRITTEN]
     world.written_s[count], world.written_by[count] = now_s, call.step.route.number
     world.counts[WRITTEN] = count + 1
 
 
 def count_answer(world: World, request: Call, now_s: float) -> None:
-    """The user of *request* has its answer."""
+    """Record the latency of a successful *request* and the travel time of its response."""
     route, latency_s = request.step.route.number, now_s - request.born_s
     world.histograms[route, request.key, bin_of(latency_s)] += 1
     world.latency_s[route, request.key] += latency_s

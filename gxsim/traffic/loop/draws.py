@@ -1,4 +1,4 @@
-"""What chance decides for one call; the numbers are those that ``kernels.keyed`` draws for arrays of them."""
+"""Draw random numbers for a single call, identical to those that ``kernels.keyed`` draws for arrays."""
 
 import math
 
@@ -9,27 +9,27 @@ from gxsim.util.kernels.service_times import DISTRIBUTIONS
 DETERMINISTIC, EXPONENTIAL, ERLANG, LOGNORMAL, HYPEREXPONENTIAL = (
     DISTRIBUTIONS.index(name) for name in ("deterministic", "exponential", "erlang", "lognormal", "hyperexponential")
 )
-VISIT_SHIFT = 48  # idents of requests stay below
-TRY_FACTOR, IDENT_MASK = 0x2545F4914F6CDD1D, 2**62 - 1  # any odd number; what is left of a product that overflows
+VISIT_SHIFT = 48  # request IDs stay below this bit
+TRY_FACTOR, IDENT_MASK = 0x2545F4914F6CDD1D, 2**62 - 1  # any odd number; the mask makes overflow well defined
 
 
 def chance_of(call: Call) -> int:
-    """What the draws of *call* at its stop depend on: a second visit has other ones than the first."""
+    """Return the key that seeds the random draws of *call* at its stop. It differs between repeated visits."""
     return call.ident + (call.step.visit << VISIT_SHIFT)
 
 
 def ident_of_next_try(call: Call) -> int:
-    """The ident with which *call* is sent again by its caller, and so has other chances all the way down."""
+    """Return the ID for a retry of *call*, so that the retry and all its downstream calls get new random draws."""
     return ((call.ident + call.step.number + 1) * TRY_FACTOR) & IDENT_MASK
 
 
 def exponential(salt: int, ident: int, draw: int) -> float:
-    """A number of mean 1."""
+    """Draw an exponentially distributed number with mean 1, determined by *salt*, *ident* and *draw*."""
     return -math.log(1.0 - uniform(salt, ident, draw))
 
 
 def service_time_s(service: Service, ident: int) -> float:
-    """What the visit *ident* needs of a server."""
+    """Draw the service time of the visit with the key *ident*."""
     salt, mean_s = service.salt, service.mean_s
     if service.kind == DETERMINISTIC:
         return mean_s

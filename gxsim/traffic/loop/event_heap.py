@@ -1,10 +1,10 @@
-"""Events in order of time: a pairing heap (Fredman, Sedgewick, Sleator and Tarjan 1986), which needs no array."""
+"""Order events by time in a pairing heap (Fredman, Sedgewick, Sleator and Tarjan, 1986), which needs no array."""
 
 from gxsim.traffic.loop.structs import Agenda, Event
 
 
 def add(agenda: Agenda, event: Event) -> None:
-    """List *event*, after those of the same time."""
+    """Schedule *event* at its ``at_s``, after any events with the same time."""
     agenda.count += 1
     event.number, event.is_listed = agenda.count, True
     event.child = event.sibling = event.before = None
@@ -13,7 +13,7 @@ def add(agenda: Agenda, event: Event) -> None:
 
 
 def remove(agenda: Agenda, event: Event) -> None:
-    """Take *event* out, if it is listed."""
+    """Remove *event* from the queue if it is scheduled."""
     if not event.is_listed:
         return
     event.is_listed = False
@@ -32,25 +32,25 @@ def remove(agenda: Agenda, event: Event) -> None:
 
 
 def move(agenda: Agenda, event: Event, at_s: float) -> None:
-    """List *event* for *at_s*, whether it was listed or not."""
+    """Schedule *event* at *at_s*, cancelling it first if necessary."""
     remove(agenda, event)
     event.at_s = at_s
     add(agenda, event)
 
 
-def _meld(one: Event, other: Event) -> Event:
-    """The earlier of two roots, with the later one as its first child."""
-    is_later = (other.at_s < one.at_s) | ((other.at_s == one.at_s) & (other.number < one.number))  # without a jump
-    one, other = (other, one) if is_later else (one, other)
-    child = one.child
-    other.sibling, other.before, one.child = child, one, other
+def _meld(root: Event, other: Event) -> Event:
+    """Merge two heaps and return the earlier root, which gets the later one as its first child."""
+    is_later = (other.at_s < root.at_s) | ((other.at_s == root.at_s) & (other.number < root.number))  # branch-free
+    root, other = (other, root) if is_later else (root, other)
+    child = root.child
+    other.sibling, other.before, root.child = child, root, other
     if child is not None:
         child.before = other
-    return one
+    return root
 
 
 def _pair_up(first: Event | None) -> Event | None:
-    """One tree of *first* and its siblings: melded in pairs from the left, and those from the right."""
+    """Merge *first* and its siblings into one heap: in pairs from the left, then those pairs from the right."""
     pairs: Event | None = None
     while first is not None:
         pair, second = first, first.sibling

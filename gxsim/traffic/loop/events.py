@@ -1,4 +1,4 @@
-"""The loop itself: take the next event, and follow its call for as long as that meets no other one."""
+"""The main loop: take the next event, and follow its call until it could interact with another call."""
 
 import math
 
@@ -25,11 +25,14 @@ from gxsim.util.kernels.arrays import Floats, Ints
 
 BEGIN, ADVANCE, END = range(3)
 REACHED = -1
-EVENTS_AT_ONCE = 5_000_000  # a fraction of a second: compiled code does not hear of Ctrl-C
+EVENTS_AT_ONCE = 5_000_000  # a fraction of a second; compiled code cannot react to Ctrl-C
 
 
 def run(world: World, job: int, times_s: Floats, idents: Ints, until_s: float) -> int:
-    """Do one *job*; all have one entry, so that the loop is compiled once."""
+    """Run one *job*: ``BEGIN``, ``ADVANCE`` or ``END``. A single entry point means that the loop is compiled once.
+
+    ``ADVANCE`` uses the other arguments and returns the result of ``_advance``. The other jobs return ``REACHED``.
+    """
     if job == BEGIN:
         _begin(world)
     elif job == END:
@@ -38,6 +41,7 @@ def run(world: World, job: int, times_s: Floats, idents: Ints, until_s: float) -
 
 
 def _begin(world: World) -> None:
+    """Schedule the first change of each replica and the first request of each closed-loop user."""
     for stop in range(len(world.stops)):
         for number in range(len(world.stops[stop].replicas)):
             replica = world.stops[stop].replicas[number]
@@ -50,9 +54,9 @@ def _begin(world: World) -> None:
 
 
 def _advance(world: World, times_s: Floats, idents: Ints, until_s: float) -> int:
-    """Send the requests *idents* at *times_s*, and play all that happens before *until_s*.
+    """Send the requests *idents* at *times_s*, and process all events before *until_s*.
 
-    Returns ``REACHED``, or how many it has sent when it stops early: to be asked again, with the others.
+    Return ``REACHED`` when done. If it stops early, return the number of requests sent; call it again with the rest.
     """
     sent = 0
     for _ in range(EVENTS_AT_ONCE):
@@ -80,7 +84,7 @@ def _advance(world: World, times_s: Floats, idents: Ints, until_s: float) -> int
 
 
 def _follow(world: World, first: Call, kind: int) -> None:
-    """Handle an event of the call *first*, and what follows from it: ahead of time, while no call can tell."""
+    """Handle an event of the call *first*, then run its later events ahead of time while they affect no other call."""
     call: Call | None = time_out(world, first, world.now_s) if kind == TIMEOUT else first
     while call is not None:
         call = _handle(world, call)
@@ -90,6 +94,7 @@ def _follow(world: World, first: Call, kind: int) -> None:
 
 
 def _handle(world: World, call: Call) -> Call | None:
+    """Dispatch the next event of *call* to its handler, and return the call that continues, if any."""
     kind, now_s, is_request = call.event.kind, call.event.at_s, call.step.number == USER
     if kind == SEND:
         return send_request(world, call, now_s) if is_request else send(world, call, now_s)
@@ -103,7 +108,7 @@ def _handle(world: World, call: Call) -> Call | None:
 
 
 def _end_deadlock(world: World) -> None:
-    """Nothing happens any more, and calls still wait: for servers that are held for each other, or that are gone."""
+    """Fail the calls that still wait when no events remain, because their servers are deadlocked or gone."""
     for stop in range(len(world.stops)):
         for number in range(len(world.stops[stop].replicas)):
             replica = world.stops[stop].replicas[number]

@@ -1,4 +1,4 @@
-"""Calls are made once and used again, so that memory grows with what is under way and not with the run."""
+"""Reuse call objects, so that memory grows with the calls in flight and not with the length of the run."""
 
 from gxsim.traffic.loop.structs import (
     TIMEOUT,
@@ -13,7 +13,7 @@ from gxsim.util.kernels.upstream import NO_PEER
 
 
 def take(world: World) -> Call:
-    """A call that has not been tried yet."""
+    """Take a call from the free list, or allocate one, and reset its retry and cache state."""
     call = world.spare
     if call is None:
         call = new_call()
@@ -31,25 +31,30 @@ def take(world: World) -> Call:
 
 
 def take_like(world: World, call: Call) -> Call:
-    """A call of the same request as *call*."""
-    new = take(world)
-    new.population, new.client, new.key, new.born_s = call.population, call.client, call.key, call.born_s
-    new.ident, new.left_s = call.ident, call.left_s
-    return new
+    """Acquire a call that belongs to the same user request as *call*."""
+    related = take(world)
+    related.population, related.client, related.key, related.born_s = (
+        call.population,
+        call.client,
+        call.key,
+        call.born_s,
+    )
+    related.ident, related.left_s = call.ident, call.left_s
+    return related
 
 
 def give_back(world: World, call: Call) -> None:
-    """*call* is over, and so are the records of its earlier tries; who still answers to it is not awaited."""
-    over: Call | None = call
-    while over is not None:
+    """Return *call* and the records of its earlier tries to the free list. Late responses to it are then ignored."""
+    finished: Call | None = call
+    while finished is not None:
         world.counts[UNDER_WAY] -= 1
-        over.turn += 1
-        over.later, world.spare = world.spare, over
-        over = over.tried
+        finished.turn += 1
+        finished.later, world.spare = world.spare, finished
+        finished = finished.tried
 
 
 def dispose_of_all(world: World) -> None:
-    """Give up the memory of all calls; the world cannot go on."""
+    """Free the memory of all calls. The *world* cannot be used afterwards."""
     call = world.made
     world.made = None
     while call is not None:

@@ -1,4 +1,4 @@
-"""nginx's limit_req for one request, by the rule that ``kernels.ratelimit`` has for arrays of them."""
+"""Apply nginx's limit_req to a single request, by the same rule that ``kernels.ratelimit`` applies to arrays."""
 
 import math
 
@@ -6,7 +6,7 @@ from gxsim.traffic.loop.structs import Limit, Step
 
 
 def held_back_s(limit: Limit, zone: int, address: int, now_s: float) -> float:
-    """For how long a request from *address* is held back; inf where it is refused."""
+    """Count a request from *address* against *limit*, and return its delay in seconds, or inf if it is rejected."""
     now_ms = int(now_s * 1000)
     excess = _excess(limit, zone, address, now_ms)
     if excess > limit.burst * 1000:
@@ -17,7 +17,10 @@ def held_back_s(limit: Limit, zone: int, address: int, now_s: float) -> float:
 
 
 def held_back_by_all_s(step: Step, zone: int, address: int, now_s: float) -> float:
-    """The same for the limits of *step*; none counts a request that one refuses (ngx_http_limit_req_handler)."""
+    """Apply all rate limits of *step*, and return the longest delay in seconds, or inf if any rejects the request.
+
+    A rejected request counts against none of them (ngx_http_limit_req_handler).
+    """
     for number in range(len(step.limits)):
         if _excess(step.limits[number], zone, address, int(now_s * 1000)) > step.limits[number].burst * 1000:
             return math.inf
@@ -28,7 +31,7 @@ def held_back_by_all_s(step: Step, zone: int, address: int, now_s: float) -> flo
 
 
 def _excess(limit: Limit, zone: int, address: int, now_ms: int) -> int:
-    """Thousandths of requests above the rate, with one more at *now_ms*."""
-    stored = limit.excess[zone, address]  # one more than the excess: 0 is no entry
+    """Return the excess over the rate, in thousandths of a request, if one more request arrives at *now_ms*."""
+    stored = limit.excess[zone, address]  # the excess plus one; 0 means no entry
     passed_ms = max(now_ms - limit.last_ms[zone, address], 0)
     return max(stored - 1 - limit.rate_milli * passed_ms // 1000 + 1000, 0) if stored else 0

@@ -15,45 +15,51 @@ TINY = sys.float_info.min
 
 
 def there_s(world: World, call: Call, at_s: float, base_s: float) -> float:
-    """When *call*, sent at *at_s*, is at its replica, over links that take *base_s* when all is well; inf: never."""
+    """Return when *call*, sent at *at_s*, reaches its replica, or inf. *base_s* is the delay without faults."""
     return _arrival_s(world, call, at_s, base_s, False) if len(world.links) else at_s + base_s
 
 
 def back_s(world: World, call: Call, at_s: float, base_s: float) -> float:
-    """The same of its answer."""
+    """Return when the response to *call*, sent at *at_s*, reaches the caller, or inf. *base_s* is the normal delay."""
     return _arrival_s(world, call, at_s, base_s, True) if len(world.links) else at_s + base_s
 
 
-def is_severed(world: World, one: Replica, other: Replica, at_s: float) -> bool:
-    """Whether no connection can stand at *at_s*: one way or the other nothing passes."""
+def is_severed(world: World, caller: Replica, callee: Replica, at_s: float) -> bool:
+    """Return True if a network fault blocks either direction between *caller* and *callee* at *at_s*."""
     for number in range(len(world.links)):
         link = world.links[number]
-        if link.severs and (_meets(link, one, other, at_s) or _meets(link, other, one, at_s)):
+        if link.severs and (_meets(link, caller, callee, at_s) or _meets(link, callee, caller, at_s)):
             return True
     return False
 
 
 def is_call_denied(call: Call, replica: int, at_s: float) -> bool:
-    """Whether a network policy keeps the caller of *call* from *replica* at *at_s*."""
-    own = call.step.filter
-    return own is not None and own.calls[count_up_to(own.times_s, at_s) - 1, _row_of(own, call.origin), replica]
+    """Return True if a NetworkPolicy denies *call* to the replica with this index at *at_s*."""
+    denials = call.step.filter
+    return (
+        denials is not None
+        and denials.calls[count_up_to(denials.times_s, at_s) - 1, _row_of(denials, call.origin), replica]
+    )
 
 
 def is_lookup_denied(call: Call, at_s: float) -> bool:
-    """Whether a network policy keeps the caller of *call* from the address that it needs at *at_s*."""
-    own = call.step.filter
-    return own is not None and own.lookups[count_up_to(own.times_s, at_s) - 1, _row_of(own, call.origin)]
+    """Return True if a NetworkPolicy denies the DNS lookup that *call* needs at *at_s*."""
+    denials = call.step.filter
+    return (
+        denials is not None and denials.lookups[count_up_to(denials.times_s, at_s) - 1, _row_of(denials, call.origin)]
+    )
 
 
-def _row_of(own: Filter, caller: Replica) -> int:
-    return own.rows[caller.node if caller.pod == OUTSIDE else own.nodes + caller.pod]
+def _row_of(denials: Filter, caller: Replica) -> int:
+    return denials.rows[caller.node if caller.pod == OUTSIDE else denials.nodes + caller.pod]
 
 
 def _arrival_s(world: World, call: Call, at_s: float, base_s: float, is_answer: bool) -> float:
+    """Apply network faults to the request or response of *call*, and return its arrival time, or inf."""
     sender, receiver = (call.replica, call.origin) if is_answer else (call.origin, call.replica)
     size_bytes = call.step.stop.answer_bytes if is_answer else call.step.stop.request_bytes
     draw = (2 * call.step.number + (3 if is_answer else 2)) * (len(world.links) + 1)
-    arrives_s, passes = at_s + base_s, 1.0
+    arrives_s, pass_probability = at_s + base_s, 1.0
     for number in range(len(world.links)):
         link = world.links[number]
         if not _meets(link, sender, receiver, at_s):
@@ -66,10 +72,10 @@ def _arrival_s(world: World, call: Call, at_s: float, base_s: float, is_answer: 
         elif link.action == LIMITS:
             arrives_s += size_bytes / link.amount
         elif link.action == LOSES:
-            passes *= 1 - link.amount
-    if passes == 1:
+            pass_probability *= 1 - link.amount
+    if pass_probability == 1:
         return arrives_s
-    lost = exponential(world.link_salt, call.ident, draw) / -math.log(max(1 - passes, TINY))
+    lost = exponential(world.link_salt, call.ident, draw) / -math.log(max(1 - pass_probability, TINY))
     if lost >= TRIES:
         return math.inf
     timeout_s = MIN_RTO_S + 2 * (arrives_s - at_s)
@@ -80,12 +86,14 @@ def _arrival_s(world: World, call: Call, at_s: float, base_s: float, is_answer: 
 
 
 def _meets(link: Link, sender: Replica, receiver: Replica, at_s: float) -> bool:
+    """Return True if the fault *link* affects a message from *sender* to *receiver* at *at_s*."""
     if not link.begin_s <= at_s < link.end_s or (sender.node == receiver.node and not link.in_pods):
         return False
     return (link.acts_out and _leads(link, sender, receiver)) or (link.acts_back and _leads(link, receiver, sender))
 
 
 def _leads(link: Link, near: Replica, far: Replica) -> bool:
+    """Return True if *near* is among the targets of the fault *link* and *far* is on its other side."""
     if not (link.near_nodes[near.node] or link.near_pods[near.pod]):
         return False
     if link.far_is_rest:

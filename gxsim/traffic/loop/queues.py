@@ -1,4 +1,4 @@
-"""The servers of a pod: who gets one and when, first come first served or all at once on a shared CPU."""
+"""Serve calls within a pod, either first come first served or by processor sharing."""
 
 import math
 
@@ -9,10 +9,10 @@ from gxsim.traffic.vectorized.tally import FULL, LOST
 
 
 def enter(world: World, call: Call, now_s: float) -> float:
-    """Let *call* into its replica; returns when it is served or has failed, inf where the agenda will tell."""
+    """Admit *call* to its replica. Return when it is served or fails, or inf if an event will decide that later."""
     replica, stop = call.replica, call.step.stop
     call.arrived_s, call.begun_s, call.work_s = now_s, math.inf, call.service_s
-    is_refused = stop.is_pool and replica.servers == 0  # the database accepts no connection of this pod
+    is_refused = stop.is_pool and replica.servers == 0  # the database accepts no connection from this pod
     if now_s > replica.end_s or is_refused or (stop.places and replica.inside >= stop.places):
         call.cause = LOST if now_s > replica.end_s else FULL
         return now_s
@@ -42,7 +42,7 @@ def enter(world: World, call: Call, now_s: float) -> float:
 
 
 def leave(world: World, call: Call, now_s: float) -> None:
-    """*call* has been served, or has failed in its replica; a server that is not held is free again."""
+    """Count the visit of a *call* that was served or has failed, and free its server unless the station holds it."""
     replica, stop = call.replica, call.step.stop
     service_s = call.service_s if call.cause != LOST and call.cause != FULL else max(now_s - call.begun_s, 0.0)
     service_s = min(service_s, call.service_s)
@@ -59,7 +59,7 @@ def leave(world: World, call: Call, now_s: float) -> None:
 
 
 def release(world: World, call: Call, now_s: float) -> None:
-    """*call* has the answers to all its own calls: the server that it held is free."""
+    """Free the server that *call* held while it waited for its downstream calls."""
     replica, until_s = call.replica, min(now_s, call.replica.end_s)
     call.is_holding = False
     replica.stop.held_s[replica.number, call.key] += until_s - call.begun_s
@@ -69,7 +69,7 @@ def release(world: World, call: Call, now_s: float) -> None:
 
 
 def stop_waiting(call: Call) -> None:
-    """*call* has waited for a server for as long as it may."""
+    """Remove *call* from its queue because its wait has timed out, and fail it as ``FULL``."""
     if call.replica.waiting is call:
         call.replica.waiting = call.later
     _unlink(call.replica, call)
@@ -77,7 +77,7 @@ def stop_waiting(call: Call) -> None:
 
 
 def wake(world: World, replica: Replica, now_s: float) -> None:
-    """The pause of *replica* is over, or the next of those that share its CPU is served."""
+    """Resume *replica* after a pause, or complete the next call if it shares its CPU."""
     served = replica.sharing.first
     if served is None:
         _begin_waiting(world, replica, now_s)
@@ -91,19 +91,19 @@ def wake(world: World, replica: Replica, now_s: float) -> None:
 
 
 def change(world: World, replica: Replica, now_s: float) -> None:
-    """Make the next of the changes of *replica*, as ``kernels.disruption`` describes them."""
-    made = replica.changes[replica.changed]
+    """Apply the next scheduled change of *replica*, with the semantics of ``kernels.disruption``."""
+    due = replica.changes[replica.changed]
     replica.changed += 1
     if replica.changed < len(replica.changes):
         move(world.agenda, replica.change, replica.changes[replica.changed].time_s)
     if replica.stop.shares_cpu:
         _catch_up(world, replica, now_s)
-    replica.servers = made.servers
-    replica.paused_until_s = max(replica.paused_until_s, made.until_s) if made.work == FINISHED else made.until_s
-    if made.work == LOSES:
-        lose(world, replica, now_s, made.keeps_queue)
-    elif made.work != FINISHED:
-        _put_back(world, replica, now_s, made.work == RESUMED)
+    replica.servers = due.servers
+    replica.paused_until_s = max(replica.paused_until_s, due.until_s) if due.work == FINISHED else due.until_s
+    if due.work == LOSES:
+        lose(world, replica, now_s, due.keeps_queue)
+    elif due.work != FINISHED:
+        _put_back(world, replica, now_s, due.work == RESUMED)
     if replica.stop.shares_cpu:
         _plan_next_served(world, replica)
     else:
@@ -111,7 +111,7 @@ def change(world: World, replica: Replica, now_s: float) -> None:
 
 
 def lose(world: World, replica: Replica, now_s: float, keeps_queue: bool) -> None:
-    """The calls that *replica* serves fail, and so do those that wait unless it *keeps_queue*."""
+    """Fail the calls that *replica* is serving, and also the waiting ones unless *keeps_queue* is set."""
     call, is_served = replica.first, not replica.stop.shares_cpu
     while call is not None:
         is_served = is_served and call is not replica.waiting
@@ -129,7 +129,7 @@ def lose(world: World, replica: Replica, now_s: float, keeps_queue: bool) -> Non
 
 
 def _put_back(world: World, replica: Replica, now_s: float, resumes: bool) -> None:
-    """Those in service wait again, before all others."""
+    """Move the calls in service back to the head of the queue. They keep their progress only if *resumes* is set."""
     call = replica.first
     while call is not None and call is not replica.waiting:
         call.work_s = call.event.at_s - now_s if resumes else call.service_s
@@ -140,6 +140,7 @@ def _put_back(world: World, replica: Replica, now_s: float, resumes: bool) -> No
 
 
 def _begin_waiting(world: World, replica: Replica, now_s: float) -> None:
+    """Start serving waiting calls while *replica* has free servers and is not paused."""
     call = replica.waiting
     while call is not None and replica.busy < replica.servers and now_s >= replica.paused_until_s:
         replica.busy += 1
@@ -152,27 +153,31 @@ def _begin_waiting(world: World, replica: Replica, now_s: float) -> None:
 
 
 def _take_earliest(replica: Replica, now_s: float, service_s: float) -> float:
-    """When a visit begins that takes the server which is free first; the heap has only as many as were ever busy."""
+    """Reserve the server that is free first for *service_s*, and return when service starts.
+
+    The heap of end times holds only as many servers as were ever busy at once.
+    """
     ends_s, busy = replica.ends_s, replica.busy
     if busy == 0 or (ends_s[0] > now_s and busy < len(ends_s)):
-        replica.busy, place = busy + 1, busy
-        while place and ends_s[(place - 1) >> 1] > now_s + service_s:
-            ends_s[place] = ends_s[(place - 1) >> 1]
-            place = (place - 1) >> 1
-        ends_s[place] = now_s + service_s
+        replica.busy, position = busy + 1, busy
+        while position and ends_s[(position - 1) >> 1] > now_s + service_s:
+            ends_s[position] = ends_s[(position - 1) >> 1]
+            position = (position - 1) >> 1
+        ends_s[position] = now_s + service_s
         return now_s
-    begin_s, place = max(now_s, ends_s[0]), 0
-    while 2 * place + 1 < busy:
-        child = 2 * place + 1
+    begin_s, position = max(now_s, ends_s[0]), 0
+    while 2 * position + 1 < busy:
+        child = 2 * position + 1
         child += child + 1 < busy and ends_s[child + 1] < ends_s[child]
         if ends_s[child] >= begin_s + service_s:
             break
-        ends_s[place], place = ends_s[child], child
-    ends_s[place] = begin_s + service_s
+        ends_s[position], position = ends_s[child], child
+    ends_s[position] = begin_s + service_s
     return begin_s
 
 
 def _append(replica: Replica, call: Call) -> None:
+    """Add *call* to the end of the linked list of calls in *replica*."""
     last = replica.last
     call.earlier, call.is_inside, replica.last = last, True, call
     call.later = None
@@ -184,6 +189,7 @@ def _append(replica: Replica, call: Call) -> None:
 
 
 def _unlink(replica: Replica, call: Call) -> None:
+    """Remove *call* from the linked list of calls in *replica*."""
     earlier, later = call.earlier, call.later
     if earlier is None:
         replica.first = later
@@ -197,10 +203,11 @@ def _unlink(replica: Replica, call: Call) -> None:
     replica.inside -= 1
 
 
-# ---- a CPU that all share, as in kernels.sharing ---------------------------------------------------------------------
+# ---- processor sharing, as in kernels.sharing -----------------------------------------------------------------------
 
 
 def _catch_up(world: World, replica: Replica, now_s: float) -> None:
+    """Advance the virtual time of *replica* to *now_s*, and count the work done meanwhile."""
     if replica.inside:
         replica.virtual_s += (now_s - replica.moved_s) * _speed(replica)
         count_work(world, replica, replica.moved_s, now_s, min(float(replica.inside), replica.servers))
@@ -208,6 +215,7 @@ def _catch_up(world: World, replica: Replica, now_s: float) -> None:
 
 
 def _plan_next_served(world: World, replica: Replica) -> None:
+    """Schedule *replica* to wake when its next call completes at the current speed."""
     first = replica.sharing.first
     if first is None or replica.servers == 0:
         remove(world.agenda, replica.wake)
@@ -216,4 +224,5 @@ def _plan_next_served(world: World, replica: Replica) -> None:
 
 
 def _speed(replica: Replica) -> float:
+    """Return the share of a core that each call in *replica* gets."""
     return min(1.0, replica.servers / replica.inside)

@@ -1,4 +1,4 @@
-"""Requests one event after the other, for plans in which the fate of one changes what others meet before."""
+"""Drive the event loop from Python: feed it requests in chunks, and collect its counts."""
 
 import math
 from collections.abc import Callable, Sequence
@@ -19,9 +19,9 @@ from gxsim.util.rng import Streams
 
 
 class Loop:
-    """The event loop of a plan, with the methods of ``Flow``; use it in a ``with``, which frees its memory.
+    """Simulates a plan with feedback, with the interface of ``VectorizedEngine``. Use ``with`` to free its memory.
 
-    Unless it is *compiled*, Python runs the same functions to the same result, a hundred times slower.
+    If *compiled* is False, Python runs the same functions with the same result, about a hundred times more slowly.
     """
 
     def __init__(
@@ -52,12 +52,15 @@ class Loop:
         self._run(events.END, NO_FLOATS, NO_INTS, 0.0)
 
     def advance(self, until_s: float) -> None:
-        """Send what users send before *until_s*, and play all that happens before it.
+        """Send the requests that start before *until_s*, and process all events before then.
 
-        Raises ScenarioError where a queue outgrows the memory.
+        Raise ScenarioError if a queue outgrows the memory limit.
         """
         sent = [source.send(min(until_s, float(self.tally.edges_s[-1]))) for source in self.sources]
-        times_s, idents = np.concatenate([one.times_s for one in sent]), np.concatenate([one.ident for one in sent])
+        times_s, idents = (
+            np.concatenate([requests.times_s for requests in sent]),
+            np.concatenate([requests.ident for requests in sent]),
+        )
         order = np.argsort(times_s, kind="stable")
         times_s, idents = times_s[order], idents[order]
         for source in self.sources:
@@ -70,16 +73,21 @@ class Loop:
         self._take_writes()
 
     def finish(self) -> Tally:
-        """Serve everyone who is still on the way, and check what must hold."""
+        """Serve the remaining requests, check the invariants and return the counts."""
         self.advance(math.inf)
         tally, slots = self.tally, len(self.tally.edges_s) - 1
-        for number, moved_s in enumerate(tally.moved_s):  # the loop has counted all work there, by when it was done
-            by_request_s = tally.held_s[tally.held[number]] if number in tally.held else tally.replicas[number][SERVICE]
+        for stop_index, moved_s in enumerate(tally.moved_s):  # convert work by completion slot into a correction
+            by_request_s = (
+                tally.held_s[tally.held[stop_index]]
+                if stop_index in tally.held
+                else tally.replicas[stop_index][SERVICE]
+            )
             moved_s[:, :slots] -= by_request_s.reshape(len(moved_s), len(self.sources), slots).sum(axis=1)
         tally.check(self.plan)
         return tally
 
     def _take_writes(self) -> None:
+        """Move the completed writes from the loop's buffer to ``written_s``."""
         world, count = self.world, int(self.world.counts[WRITTEN])
         if self.written_s is not None:
             for route in np.unique(world.written_by[:count]).tolist():
@@ -88,6 +96,7 @@ class Loop:
         world.counts[WRITTEN] = 0
 
     def _overflow(self) -> str:
+        """Describe the step with the longest mean wait as the one whose queue grows without bound."""
         waits_s = [sums[WAIT].sum() / max(sums[VISITS].sum(), 1) for sums in self.tally.replicas]
         return (
             f"the queue at {self.plan.stops[int(np.argmax(waits_s))].name} grows without bound, and more than "

@@ -1,4 +1,7 @@
-"""The data of the event loop: what is there (``World``), and the calls that are under way in it."""
+"""Define the data of the event loop: the ``World`` and the calls in flight in it.
+
+``compiled`` derives C structs from these dataclasses, so every field needs a type that it supports.
+"""
 
 from __future__ import annotations
 
@@ -8,10 +11,10 @@ from typing import TypeVar
 from gxsim.util.kernels.arrays import Counts3, Flags, Flags2, Flags3, Floats, Floats2, Floats3, Ints, Ints2, Ints3
 from gxsim.util.kernels.upstream import Balancer, Peers
 
-# What happens to a call, in this order: it leaves its caller, comes to a pod, has passed the pod's rate limit, has been
-# served, has the answers to its own calls, and is back at its caller; or the caller's time runs out.
+# The events of a call, in order: it leaves its caller, reaches a pod, passes the pod's rate limit, is served, has all
+# downstream responses, and is back at its caller. TIMEOUT means that the caller stops waiting.
 SEND, ARRIVE, ENTER, SERVED, DONE, BACK, TIMEOUT = range(7)
-CHANGE, WAKE = 7, 8  # of a replica: its servers change; its pause is over, or a call that shares its CPU is served
+CHANGE, WAKE = 7, 8  # events of a replica: its servers change; a pause ends or a call on a shared CPU completes
 NOT_AWAITED = -1
 
 Struct = TypeVar("Struct")
@@ -19,22 +22,22 @@ Struct = TypeVar("Struct")
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Event:
-    """What is due at ``at_s`` for a *call* or a *replica*; while it ``is_listed``, a node of an ``Agenda``."""
+    """An event due at ``at_s`` for a ``call`` or a ``replica``. While scheduled, it is a node of a pairing heap."""
 
     kind: int
     at_s: float
     call: Call
     replica: Replica
     is_listed: bool
-    number: int  # decides between equal times
+    number: int  # insertion order, which breaks ties
     child: Event | None
     sibling: Event | None
-    before: Event | None  # its parent if it is the first child, else the sibling before it
+    before: Event | None  # its parent if it is the first child, else its previous sibling
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Agenda:
-    """Events by time; ``count`` were ever added."""
+    """A heap of events by time. ``count`` is the number of events ever added."""
 
     first: Event | None = None
     count: int = 0
@@ -42,46 +45,49 @@ class Agenda:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Call:
-    """One try to call a step, from when it is sent until it is back; a user's request is the call of ``Route.user``."""
+    """One try of a call to a step, from sending to response.
+
+    A user's request is a call to the route's ``user`` step.
+    """
 
     event: Event
     timer: Event
     step: Step
     parent: Call | None
-    turn: int  # how often this object has ceased to wait for calls
-    parent_turn: int  # that of its parent when it was sent, or NOT_AWAITED
-    origin: Replica  # where its caller is
+    turn: int  # incremented whenever this object stops waiting, so that late responses are ignored
+    parent_turn: int  # the parent's `turn` when this call was sent, or NOT_AWAITED
+    origin: Replica  # the replica of the caller
     replica: Replica
-    is_inside: bool  # in the list of its replica
-    is_holding: bool  # a server, while it waits for its own calls
-    cause: int  # ANSWERED, or why it fails
-    fails_itself: bool  # and not by what it called
-    next_step: int  # of the route, that is still to be called
-    answers_wanted: int  # of calls made together: how many must yet come,
-    failures_borne: int  # and how many may yet fail
-    # The request that it belongs to.
+    is_inside: bool  # in the linked list of its replica
+    is_holding: bool  # holds a server while it waits for downstream calls
+    cause: int  # ANSWERED, or the cause of failure
+    fails_itself: bool  # the failure is at this step, not downstream
+    next_step: int  # the next step of the route to call
+    answers_wanted: int  # parallel calls: responses still required
+    failures_borne: int  # parallel calls: failures still tolerated
+    # The user request that it belongs to.
     population: Population
     client: int
     key: int
-    ident: int  # on which its chances depend
+    ident: int  # seeds its random draws
     born_s: float
     # Times.
-    first_sent_s: float  # of all tries
-    left_s: float  # when the request was last served somewhere
+    first_sent_s: float  # of the first try
+    left_s: float  # when the request last left a server
     arrived_s: float
     begun_s: float
     service_s: float
-    work_s: float  # what is left of that
-    # Tries.
-    tries: int  # before this one
-    worker: int  # the process of its caller
+    work_s: float  # the remaining service time
+    # Retries.
+    tries: int  # earlier tries
+    worker: int  # the caller's worker process
     balancer: Balancer
-    peer: int  # that the balancer has chosen, or NO_PEER
-    tried: Call | None  # a record of the try before, with its ``peer`` and ``tried``
-    # The cache that has missed it, and the page that this will have once the request is answered.
+    peer: int  # chosen by the balancer, or NO_PEER
+    tried: Call | None  # a record of the previous try, with its own ``peer`` and ``tried``
+    # The cold cache that missed, and the page that it gains once the request succeeds.
     cache: Replica | None
     page: int
-    # Lists: those inside a replica or those that are spare; and all that were made.
+    # Links in the list of a replica or in the free list, and in the list of all allocated calls.
     earlier: Call | None
     later: Call | None
     made_before: Call | None
@@ -89,18 +95,18 @@ class Call:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Change:
-    """From ``time_s`` on a replica has so many ``servers``, and begins nothing until ``until_s``."""
+    """From ``time_s`` on, a replica has this many ``servers``. It starts no work until ``until_s``."""
 
     time_s: float
     until_s: float
     servers: float
-    work: int  # a position in ``WORK``
+    work: int  # what happens to work in progress, as an index of ``WORK``
     keeps_queue: bool
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Limit:
-    """nginx's limit_req: ``excess`` and ``last_ms`` are (zones, addresses), and 0 for an address that is new."""
+    """The state of nginx's limit_req. ``excess`` and ``last_ms`` are (zones, addresses), and 0 for a new address."""
 
     rate_milli: int
     burst: int
@@ -111,14 +117,14 @@ class Limit:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Spans:
-    """Times at which something begins and ends to hold, in turn; none: it always holds."""
+    """Alternating start and end times of the windows in which a condition holds. If empty, it always holds."""
 
     edges_s: Floats
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Replica:
-    """One life of a pod behind a stop, the *number*-th; or a node at which users arrive."""
+    """One lifetime of a pod, with index ``number`` in its stop. It also represents an entry node or the users."""
 
     number: int
     node: int
@@ -134,55 +140,55 @@ class Replica:
     wake: Event
     paused_until_s: float = 0.0
     busy: int = 0
-    ends_s: Floats  # at a plain stop a heap of when its ``busy`` servers get free
-    inside: int = 0  # at others, how many are in the list from ``first`` to ``last``, in order of arrival
+    ends_s: Floats  # at a plain stop, a heap of the times at which its ``busy`` servers become free
+    inside: int = 0  # at other stops, the length of the list from ``first`` to ``last``, in arrival order
     first: Call | None = None
     last: Call | None = None
-    waiting: Call | None = None  # the first of them that has no server
-    # Of a CPU that all share: calls by the ``virtual_s`` at which they are served, as it was at ``moved_s``.
+    waiting: Call | None = None  # the first call in that list without a server
+    # Processor sharing: calls by virtual completion time. ``virtual_s`` is the virtual time at ``moved_s``.
     sharing: Agenda
     virtual_s: float = 0.0
     moved_s: float = 0.0
-    # Of a cache that starts empty: which pages it has, and what share of the hits they make.
+    # A cold cache: the pages that it holds, and their share of all hits.
     pages: Flags
     warmth: float = 0.0
-    hung_until_s: Floats  # of a pool: until when a call waits in vain on each connection
+    hung_until_s: Floats  # for a pool, until when a call hangs on each connection
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Service:
-    """A distribution of service times, as ``service_times_of`` draws it."""
+    """A distribution of service times, with the same draws as the vectorized engine."""
 
     salt: int
-    kind: int  # a position in ``DISTRIBUTIONS``
+    kind: int  # an index of ``DISTRIBUTIONS``
     mean_s: float
     phases: int
-    shape: float  # sigma of a lognormal one, or the share of a hyperexponential's quick branch
+    shape: float  # lognormal: sigma; hyperexponential: the probability of the fast branch
     samples_s: Floats
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Tries:
-    """How callers try a step again; ``repeated`` (causes,) are the failures of the pod itself after which they do."""
+    """How callers retry a step. ``repeated`` (causes,) marks the failures of the called pod itself that are retried."""
 
-    most: int  # in all; 0: no limit
+    most: int  # including the first; 0 means unlimited
     for_s: float
     timeout_s: float
     backoff_s: float
     factor: float
     jitter: float
     repeated: Flags
-    after_errors: bool  # also where the pod has answered with an error
+    after_errors: bool  # also retry if the pod returns a downstream error
     repeats_writes: bool
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Stop:
-    """The pods behind a step of some paths, their station, and where its figures are counted."""
+    """The replicas of a stop, their queueing parameters and their counters."""
 
     replicas: list[Replica]
     service: Service
-    is_plain: bool  # the end of a visit is known when it arrives
+    is_plain: bool  # unbounded FIFO, so the end of a visit is known on arrival
     is_pool: bool
     is_edge: bool
     holds: bool
@@ -192,11 +198,11 @@ class Stop:
     wait_timeout_s: float
     request_bytes: int
     answer_bytes: int
-    # Who answers.
+    # Endpoint selection.
     times_s: Floats
     column: Ints
-    turns: Ints  # empty where callers do not take turns
-    balancers: list[Balancer]  # of an upstream: ``workers`` for each node
+    turns: Ints  # round-robin counters by node; empty for random balancing
+    balancers: list[Balancer]  # for an nginx upstream, ``workers`` per node
     workers: int
     tries: Tries | None
     pick_salt: int
@@ -204,9 +210,9 @@ class Stop:
     # Caches.
     hit_ratio: float
     hit_salt: int
-    page_shares: Floats  # cumulated
+    page_shares: Floats  # cumulative
     warm_s: Floats
-    # As in ``Tally``; ``worked_s`` (replicas, slots + 1) is work by the time at which it is done.
+    # Counters, as in ``RequestCounts``. ``worked_s`` (replicas, slots + 1) is work by the slot in which it is done.
     sums: Floats3
     held_s: Floats2
     busy_s: Floats
@@ -218,18 +224,18 @@ class Stop:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class View:
-    """What the callers on some nodes find behind a step in each epoch, as in ``Endpoints``."""
+    """The endpoints of a step in each epoch as a group of nodes sees them, as in ``EndpointHistory``."""
 
     count: Ints
     target: Ints2
-    pinned: Ints3  # as in ``Pinned``; empty without kept connections
+    pinned: Ints3  # as in ``PinnedConnections``; empty without persistent connections
     pinned_s: Floats
-    peers: list[Peers]  # for an upstream
+    peers: list[Peers]  # by epoch, for an nginx upstream
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Filter:
-    """What network policies drop of the calls of a step, as in ``Denials``; callers in pods come after ``nodes``."""
+    """The calls and DNS lookups of a step that NetworkPolicies deny, as in ``HopDenials``."""
 
     times_s: Floats
     nodes: int
@@ -240,29 +246,29 @@ class Filter:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Step:
-    """The *number*-th step of a route; its *caller* is another number, as in ``Route``."""
+    """One step of a route. ``number`` is its index, and ``caller`` is the index of the calling step or ``USER``."""
 
     number: int
     route: Route
     stop: Stop
     caller: int
-    visit: int  # how often the route has come to the stop before
-    is_joined: bool  # called together with others: those up to ``past``, of which ``enough`` must answer
+    visit: int  # earlier visits of the route to the same stop
+    is_joined: bool  # called in parallel with the steps before ``past``, of which ``required`` must succeed
     past: int
     enough: int
-    workers: int  # processes of a node that call it, each with a balancer
-    limits: list[Limit]  # of its stop and of its path
-    sees_client: bool  # these know the user's own address
+    workers: int  # calling processes per node, each with its own balancer
+    limits: list[Limit]  # the rate limits of its stop and its path
+    sees_client: bool  # the rate limits see the user's own IP address
     views: list[View]  # by the caller's node
-    resolves: list[Spans]  # by the caller's replica: when it can look the name up; none: always
+    resolves: list[Spans]  # by calling replica, when it can resolve the name; empty means always
     filter: Filter | None
-    in_order: int  # a bit for each kind of event that has to wait for its time, as it meets other calls
+    in_order: int  # a bit for each event kind that affects other calls, and so cannot run ahead of time
     sums: Floats2
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Route:
-    """A path: its steps, and where its figures are counted."""
+    """A request path with its steps and timeouts. ``number`` is its index in the counters."""
 
     user: Step
     steps: list[Step]
@@ -277,7 +283,7 @@ class Route:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Spread:
-    """The nodes of a load balancer, as in ``traffic.topology.spread.Spread``."""
+    """The nodes that a load balancer uses, as in ``NodeSpread``."""
 
     times_s: Floats
     count: Ints
@@ -286,33 +292,33 @@ class Spread:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Population:
-    """The users of one region, as in ``Source``; its ``users`` think for ``think_s`` after each answer."""
+    """The users of one population, as in ``RequestSource``. Closed-loop ``users`` pause for a mean of ``think_s``."""
 
     number: int
     delay_s: Floats
     clients: int
     first_address: int
     client_salt: int
-    client_shares: Floats  # cumulated; empty where all are equal
+    client_shares: Floats  # cumulative; empty if all are equal
     needs_client: bool
     answers_s: Floats
     answers: Ints
     phases: Floats
     ttl_s: Floats
-    spreads: list[Spread]  # by route; none where users have an edge
-    limits: list[Limit]  # by route; the rate is 0 where there is none
+    spreads: list[Spread]  # by route; empty if users have an edge
+    limits: list[Limit]  # by route; the rate is 0 if there is no limit
     tries: Tries
-    connect_timeout_s: float  # 0: that of the route
-    users: int  # who wait for each answer
+    connect_timeout_s: float  # 0 means the route's timeout
+    users: int  # closed-loop users, who wait for each response
     think_s: float
     sent: int = 0
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Link:
-    """A fault at links, as ``Degradation``; the last of each row of flags is that of ``OUTSIDE``."""
+    """A network fault, as in ``Degradation``. The last element of each mask stands for ``OUTSIDE``."""
 
-    action: int  # a position in ``LINK_ACTIONS``
+    action: int  # an index of ``LINK_ACTIONS``
     severs: bool
     amount: float
     spread: float
@@ -330,16 +336,16 @@ class Link:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class World:
-    """All that the loop knows, and all that it counts."""
+    """The complete state of the event loop, including its counters."""
 
     agenda: Agenda
     now_s: float = 0.0
     routes: list[Route]
-    route_shares: Floats  # cumulated
+    route_shares: Floats  # cumulative
     stops: list[Stop]
     populations: list[Population]
     entries: list[Replica]  # by node
-    outside: Replica  # where users are
+    outside: Replica  # the origin of user requests
     node_s: Floats2
     down_s: Floats
     down: Flags2
@@ -349,15 +355,15 @@ class World:
     retry_salt: int
     think_salt: int
     edges_s: Floats
-    slot: int = 0  # of time, that was last asked for
-    # As in ``Tally``.
+    slot: int = 0  # the last result of ``slot_at``
+    # Counters, as in ``RequestCounts``.
     sent: Ints2
     attempts: Ints
     outcomes: Ints3
     histograms: Counts3
     latency_s: Floats2
     answers: Floats2
-    # Writes that are done, with their routes, and ``counts`` of them and of the calls under way.
+    # The times and routes of completed writes. ``counts`` holds their number and that of the calls in flight.
     keeps_writes: bool
     written_s: Floats
     written_by: Ints
@@ -367,26 +373,26 @@ class World:
     made: Call | None = None
 
 
-WRITTEN, UNDER_WAY = range(2)  # positions in ``World.counts``
+WRITTEN, UNDER_WAY = range(2)  # indices of ``World.counts``
 WORK = ("finished", "resumed", "restarted", "lost")
 FINISHED, RESUMED, RESTARTED, LOSES = range(4)
 ZEROS = {"int": 0, "float": 0.0, "bool": False}
 
 
 def blank(struct: type[Struct]) -> Struct:
-    """A *struct* of zeros, as memory is when it is new: what refers to another is None until it is set."""
+    """Create a *struct* with zero numbers and None references, like freshly zeroed memory."""
     return struct(**{field.name: ZEROS.get(str(field.type)) for field in fields(struct)})  # type: ignore[arg-type]
 
 
 def new_call() -> Call:
-    """A blank call; compiled code takes it from the heap."""
+    """Allocate a blank call. Compiled code replaces this with calloc."""
     return blank(Call)
 
 
 def new_event() -> Event:
-    """A blank event; compiled code takes it from the heap."""
+    """Allocate a blank event. Compiled code replaces this with calloc."""
     return blank(Event)
 
 
-def dispose(made: Call | Event) -> None:
-    """Give up what ``new_call`` or ``new_event`` has *made*; only compiled code has to."""
+def dispose(struct: Call | Event) -> None:
+    """Free a call or event. This does nothing in Python; compiled code replaces it with free."""

@@ -1,4 +1,4 @@
-"""Requests as their users see them: sent, answered or failed, sent again, or followed by the next one."""
+"""Handle requests on the user's side: send them, receive the outcome, retry, and send the next."""
 
 import math
 
@@ -10,17 +10,17 @@ from gxsim.traffic.loop.free_list import give_back, take
 from gxsim.traffic.loop.limits import held_back_s
 from gxsim.traffic.loop.links import back_s, there_s
 from gxsim.traffic.loop.structs import BACK, NOT_AWAITED, SEND, Call, Population, World
-from gxsim.traffic.topology.spread import SPREAD_DRAW
+from gxsim.traffic.topology.load_balancers import SPREAD_DRAW
 from gxsim.traffic.vectorized.arrivals import ATTEMPT_BITS
 from gxsim.traffic.vectorized.tally import ANSWERED, EDGE_DOWN, LOST, RATE_LIMITED, TOO_LATE
 from gxsim.util.kernels.arrays import count_up_to
 from gxsim.util.kernels.keyed import uniform
 
-LEAST_TURN_S = 1e-3  # chosen: between two requests of a user who waits, so that the clock moves while all are refused
+LEAST_TURN_S = 1e-3  # between requests of a closed-loop user, so that time advances even if all are refused
 
 
 def new_request(world: World, ident: int, at_s: float) -> Call:
-    """The request *ident*, which its user sends at *at_s*."""
+    """Create and count the request *ident*, to be sent at *at_s*. Its population and route follow from the ID."""
     population = world.populations[(ident >> ATTEMPT_BITS) % len(world.populations)]
     shares = world.route_shares
     route = world.routes[min(count_up_to(shares, uniform(world.route_salt, ident, 0) * shares[-1]), len(shares) - 1)]
@@ -34,7 +34,10 @@ def new_request(world: World, ident: int, at_s: float) -> Call:
 
 
 def plan_request(world: World, population: Population, client: int, earliest_s: float, from_s: float) -> None:
-    """A user who waits for answers thinks from *from_s* on, and sends the next request unless the run is over."""
+    """Schedule the next request of a closed-loop user, who thinks from *from_s* on and sends from *earliest_s* on.
+
+    Nothing is scheduled after the end of the run.
+    """
     ident = (population.sent * len(world.populations) + population.number) << ATTEMPT_BITS
     population.sent += 1
     at_s = max(earliest_s, from_s + population.think_s * exponential(world.think_salt, ident, 0))
@@ -45,7 +48,7 @@ def plan_request(world: World, population: Population, client: int, earliest_s: 
 
 
 def send_request(world: World, request: Call, now_s: float) -> Call:
-    """The user sends *request*, for the first time or again, to the node that the name leads to."""
+    """Send *request*, or a retry of it, to its entry node and through the rate limit of the edge."""
     population, route = request.population, request.step.route
     if len(population.spreads):
         spread = population.spreads[route.number]
@@ -73,7 +76,7 @@ def send_request(world: World, request: Call, now_s: float) -> Call:
 
 
 def answer_user(world: World, request: Call, now_s: float) -> Call:
-    """The answer to *request*, or its error, leaves the node at which it came in."""
+    """Send the response or error for *request* from its entry node back to the user."""
     at_s = back_s(world, request, now_s, request.population.delay_s[request.replica.node])
     if at_s == math.inf:
         cause = LOST if request.cause == ANSWERED else request.cause
@@ -82,7 +85,10 @@ def answer_user(world: World, request: Call, now_s: float) -> Call:
 
 
 def hear(world: World, request: Call, now_s: float) -> Call | None:
-    """The user knows what became of *request*."""
+    """Deliver the outcome of *request* to its user.
+
+    Return it if the user retries; otherwise count it and return None.
+    """
     remove(world.agenda, request.timer)
     population, route, tries = request.population, request.step.route, request.population.tries
     if request.parent_turn == NOT_AWAITED:
@@ -105,15 +111,18 @@ def hear(world: World, request: Call, now_s: float) -> Call | None:
 
 
 def _acts_on_failures(population: Population) -> bool:
+    """Return True if users retry or wait for responses, so that the time at which they give up matters."""
     return population.users > 0 or population.tries.most > 1
 
 
 def _key(world: World, population: Population, at_s: float) -> int:
+    """Return the key under which a request that *population* sends at *at_s* is counted."""
     slots = len(world.edges_s) - 1
     return population.number * slots + min(slot_at(world, at_s), slots - 1)
 
 
 def _client(population: Population, ident: int) -> int:
+    """Draw the index of the client that sends the request *ident*."""
     drawn = uniform(population.client_salt, ident, 0)
     if len(population.client_shares) == 0:
         return int(drawn * population.clients)
@@ -121,7 +130,7 @@ def _client(population: Population, ident: int) -> int:
 
 
 def _node(population: Population, client: int, now_s: float) -> int:
-    """Where the name leads *client*, as ``traffic.topology.dns.resolved`` has it."""
+    """Return the entry node in the DNS cache of *client* at *now_s*, as ``topology.dns.resolve_cached`` does."""
     if len(population.answers) == 1:
         return population.answers[0]
     phase, ttl_s = population.phases[client], population.ttl_s[client]
@@ -130,4 +139,5 @@ def _node(population: Population, client: int, now_s: float) -> int:
 
 
 def _is_down(world: World, node: int, at_s: float) -> bool:
+    """Return True if *node* is down or cut off from users at *at_s*."""
     return world.down[count_up_to(world.down_s, at_s) - 1, node]

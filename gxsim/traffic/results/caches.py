@@ -1,4 +1,4 @@
-"""Caches that start empty in a run, and when they are warm again."""
+"""Build the table of cache pods that start cold during a run, with the time at which each is warm."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ CACHES = TableSchema(
 
 
 def cache_table(traffic: Traffic) -> Table:
-    """One row for each start of a pod of a cache."""
+    """Build the ``caches`` table, with one row for each start of a cache pod during the run."""
     rows = []
     for stop, warm_s in zip(traffic.plan.stops, traffic.tally.warm_s, strict=True):
         replicas = stop.endpoints.replicas

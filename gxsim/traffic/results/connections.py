@@ -1,4 +1,4 @@
-"""Connections that pods keep open to a database, against those that it accepts."""
+"""Compare the pooled connections that pods keep to a database with the number that it accepts."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
@@ -36,7 +36,7 @@ CONNECTIONS = TableSchema(
 
 
 class Pools(NamedTuple):
-    """From each of *times_s* on the *callers* of a *step* keep *wanted* connections to its so many *servers*."""
+    """The connections ``wanted`` by the ``callers`` of ``step``, and its pods (``servers``), at each of ``times_s``."""
 
     step: str
     callers: tuple[str, ...]
@@ -47,9 +47,9 @@ class Pools(NamedTuple):
 
 
 def connection_table(timeline: Timeline, model: Model) -> Table | None:
-    """One row per step of which both numbers are known; None where there is none.
+    """Build the ``connections`` table for the steps with a pool and a known limit. Return None if there are none.
 
-    A caller has its connections open from when it has started up until it ends, ready or not, and called or not.
+    A caller holds its connections from start-up until it ends, whether or not it is ready or gets requests.
     """
     rows = [
         {
@@ -64,7 +64,7 @@ def connection_table(timeline: Timeline, model: Model) -> Table | None:
 
 
 def connection_pools(timeline: Timeline, model: Model) -> Iterator[Pools]:
-    """The pools of the callers of each step of which both numbers are known."""
+    """Yield the demand for connections to each step that has a pool size and a known connection limit."""
     state = timeline.state
     for step, callers in callers_by_step(model).items():
         station = model.station_of(step)
@@ -72,7 +72,7 @@ def connection_pools(timeline: Timeline, model: Model) -> Iterator[Pools]:
         if station is None or accepted is None:
             continue
         services = [service for service in state.cluster.services if service.key in (step, *callers)]
-        series = {one.name: one for one in running_series(timeline, services)} if services else {}
+        series = {running.name: running for running in running_series(timeline, services)} if services else {}
         if step not in series:
             continue
         times_s = np.unique(
@@ -82,22 +82,25 @@ def connection_pools(timeline: Timeline, model: Model) -> Iterator[Pools]:
         yield Pools(step, tuple(callers), accepted, times_s, wanted, _pods(model, series, step, times_s))
 
 
-def _compared(times_s: NDArray, wanted: NDArray, room: NDArray, horizon_s: float) -> dict[str, Any]:
-    """The columns about (times,) connections that are *wanted*, and *room* for them; without a pod none is refused."""
-    over = (wanted > room) & (room > 0)
-    most = int(np.argmax(np.where(over.any() & ~over, -1, wanted)))
+def _compared(times_s: NDArray, wanted: NDArray, limit: NDArray, horizon_s: float) -> dict[str, Any]:
+    """Return the table cells that compare *wanted* connections with the *limit*, both (times,).
+
+    A limit of 0 means that the database has no pod, which does not count as refusing connections.
+    """
+    exceeds = (wanted > limit) & (limit > 0)
+    peak = int(np.argmax(np.where(exceeds.any() & ~exceeds, -1, wanted)))
     lasts_s = np.diff(np.append(times_s, horizon_s))
     return {
         "at_start": int(wanted[0]),
-        "most": int(wanted[most]),
-        "accepted": int(room[most]),
-        "refused_from_s": float(times_s[np.argmax(over)]) if over.any() else None,
-        "refused_for_s": float(lasts_s[over].sum()),
+        "most": int(wanted[peak]),
+        "accepted": int(limit[peak]),
+        "refused_from_s": float(times_s[np.argmax(exceeds)]) if exceeds.any() else None,
+        "refused_for_s": float(lasts_s[exceeds].sum()),
     }
 
 
 def _pods(model: Model, series: Mapping[str, ServiceSeries], name: str, times_s: NDArray) -> NDArray:
-    """(times,) the pods of a Service that run, or the nodes of an edge."""
+    """Return the number of running pods of the Service *name*, or of hosts if it is an edge, at each of *times_s*."""
     if name in series:
         return at(series[name].times_s, series[name].believed, times_s).astype(np.int64)
     nodes = next((len(edge.nodes) for edge in model.edges if edge.name == name), 0)

@@ -1,4 +1,4 @@
-"""The calls on request paths that network policies refuse, or may, each with its policy."""
+"""List the calls on request paths that NetworkPolicies deny or may deny, with the deciding policies."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ DENIED_CALLS = TableSchema(
 
 
 def denied_call_tables(traffic: Traffic) -> list[Table]:
-    """The table ``denied_calls``, if it has a row."""
+    """Return a list with the ``denied_calls`` table, or an empty list if it has no rows."""
     rows = [
         _row(traffic, route, step, denial)
         for route in traffic.plan.routes
@@ -46,10 +46,10 @@ def denied_call_tables(traffic: Traffic) -> list[Table]:
 
 
 def denials_on(plan: Plan, route: Route) -> Iterator[tuple[str, Denial]]:
-    """What is refused on *route*, each with the name of its step."""
-    for step, number in enumerate(route.stops):
-        own = route.denials[step].listed if step in route.denials else ()
-        yield from ((route.steps[step], denial) for denial in (*own, *plan.stops[number].denied_needs))
+    """Yield (step name, denial) for the calls of *route* and for the dependencies of its pods."""
+    for step, stop_index in enumerate(route.stops):
+        call_denials = route.denials[step].listed if step in route.denials else ()
+        yield from ((route.steps[step], denial) for denial in (*call_denials, *plan.stops[stop_index].denied_needs))
 
 
 def _row(traffic: Traffic, route: Route, step: str, denial: Denial) -> dict[str, Any]:

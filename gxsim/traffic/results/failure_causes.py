@@ -1,4 +1,4 @@
-"""Which faults, and which rises of the load, can have caused the requests to fail that did not from the start on."""
+"""Attribute failed requests to the faults and load increases that can have caused them."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from gxsim.util.kernels.intervals import runs
 if TYPE_CHECKING:
     from gxsim.traffic.run import Traffic
 
-PASSING = ("rollout-restart", "scale")  # operations that are over once pods no longer come and go
+PASSING = ("rollout-restart", "scale")  # operations that end when pods stop being replaced
 
 
 class Rise(NamedTuple):
-    """At ``time_s`` a ``population`` sends more, by a ``kind`` of statement such as a burst."""
+    """An increase in the rate of ``population`` at ``time_s``. ``kind`` is burst, profile or trace."""
 
     time_s: float
     kind: str
@@ -33,50 +33,59 @@ class Rise(NamedTuple):
 def failure_causes(
     failures: Failures, events: Sequence[FaultEvent], overloads: Table | None
 ) -> list[FaultEvent | Rise]:
-    """The beginnings among the *events* of faults, and the rises of the load, in whose time requests fail; in order.
+    """Return the fault starts among *events* and the load increases during which requests fail, in order of time.
 
-    Requests that are too many or too late while all pods are there, and the load is raised, fail by that load.
+    Failures that occur from the start are ignored. Rejections and timeouts under increased load, while all pods are up,
+    are attributed to the load.
     """
     traffic, slots = failures.traffic, failures.slots
     counts = np.zeros((2, len(slots.phase)), np.int64)
-    for key, own in failures.counts.items():
-        counts[int(key.cause in OF_LOAD)] += 0 if key.from_start else own
-    others, of_load = counts[0] > 0, failures.failing(counts[1])
-    is_calm, rises = np.isin(slots.phase, (BEFORE, AFTER)), list[Rise]()
-    by_load = np.zeros(len(is_calm), bool)
-    for rise, during, is_overload in _raised_loads(traffic, overloads, of_load):
-        if (during & of_load & (is_calm | is_overload)).any():
-            rises += [rise] if rise else []
-            by_load |= during & is_calm
-    by_faults, begins = others | (of_load & ~by_load), [event for event in events if event.begins]
-    unrest = _unrest(traffic)
-    faults = [one for one in begins if (by_faults & _during(traffic, one.time_s, _over_s(one, events, unrest))).any()]
-    if not faults and (others | (by_faults & ~is_calm)).any():  # such as a rollout whose pods take long to start
-        faults = [one for one in begins if one.time_s <= slots.edges_s[np.flatnonzero(by_faults)[-1] + 1]]
+    for key, slot_counts in failures.counts.items():
+        counts[int(key.cause in OF_LOAD)] += 0 if key.from_start else slot_counts
+    other_failures, load_failures = counts[0] > 0, failures.failing(counts[1])
+    is_baseline, rises = np.isin(slots.phase, (BEFORE, AFTER)), list[Rise]()
+    by_load = np.zeros(len(is_baseline), bool)
+    for rise, during, is_overload in _raised_loads(traffic, overloads, load_failures):
+        if (during & load_failures & (is_baseline | is_overload)).any():
+            if rise:
+                rises.append(rise)
+            by_load |= during & is_baseline
+    by_faults, begins = other_failures | (load_failures & ~by_load), [event for event in events if event.begins]
+    unsettled = _unrest(traffic)
+    faults = [
+        fault
+        for fault in begins
+        if (by_faults & _during(traffic, fault.time_s, _over_s(fault, events, unsettled))).any()
+    ]
+    if not faults and (other_failures | (by_faults & ~is_baseline)).any():  # such as a rollout of slow-starting pods
+        faults = [fault for fault in begins if fault.time_s <= slots.edges_s[np.flatnonzero(by_faults)[-1] + 1]]
     return sorted([*faults, *rises], key=lambda cause: cause.time_s)
 
 
 def _raised_loads(
     traffic: Traffic, overloads: Table | None, failing: NDArray
 ) -> Iterator[tuple[Rise | None, NDArray, bool]]:
-    """Each rise, or None for a start above capacity; the slots of its effect; and whether it overloads a step."""
+    """Yield each load increase, a mask of the slots that it affects, and whether it overloads a step.
+
+    The increase is None for a run that starts above capacity. *failing* marks the slots with load-related failures.
+    """
     for row in overloads.rows() if overloads else ():
         if row["cause"] not in (LESS_CAPACITY, RETRIES):
             rise = None if row["cause"] == START else Rise(row["from_s"], row["cause"], row["population"])
             yield rise, _during(traffic, row["from_s"], row["busy_until_s"]), True
     for first, past in zip(*runs(failing), strict=True):
         begin_s = float(traffic.slots.edges_s[first])
-        if (traffic.load.rises_s <= begin_s).any() and (what := traffic.load.rise_at(begin_s)):
-            yield Rise(begin_s, *what), _during(traffic, begin_s, float(traffic.slots.edges_s[past])), False
+        if (traffic.load.rises_s <= begin_s).any() and (cause := traffic.load.rise_at(begin_s)):
+            yield Rise(begin_s, *cause), _during(traffic, begin_s, float(traffic.slots.edges_s[past])), False
 
 
 def _during(traffic: Traffic, begin_s: float, end_s: float) -> NDArray:
-    """(slots,) those that have some of the time from *begin_s* to *end_s*."""
+    """Return a mask of the slots that overlap the interval from *begin_s* to *end_s*."""
     return (traffic.slots.edges_s[1:] > begin_s) & (traffic.slots.edges_s[:-1] < end_s)
 
 
 def _unrest(traffic: Traffic) -> NDArray:
-    """(windows, 2) in order, in which something fails or endpoints change, without a pause of ``TURNOVER_S``."""
+    """Return the (windows, 2) intervals in which something fails or endpoints change, merged across short gaps."""
     edges_s, (firsts, pasts) = traffic.slots.edges_s, runs(~np.isin(traffic.slots.phase, (BEFORE, AFTER)))
     changes_s = {time_s for stop in traffic.plan.stops for time_s in stop.endpoints.times_s.tolist()}
     windows = [[0.0, 0.0]]
@@ -88,9 +97,11 @@ def _unrest(traffic: Traffic) -> NDArray:
     return np.array(windows)
 
 
-def _over_s(fault: FaultEvent, events: Sequence[FaultEvent], unrest: NDArray) -> float:
-    """When a *fault* has ended, and with it the *unrest* that follows; inf where it never ends."""
-    is_passing = fault.action in PASSING or fault.effect == Effect.DELETES_PODS
-    ends = (one for one in events if one.fault == fault.fault and not one.begins and one.time_s >= fault.time_s)
-    end_s = fault.time_s if is_passing else next((one.time_s for one in ends), np.inf)
-    return max(end_s, float(unrest[unrest[:, 0] < end_s + TURNOVER_S, 1].max())) + 1e-6
+def _over_s(fault: FaultEvent, events: Sequence[FaultEvent], unsettled: NDArray) -> float:
+    """Return when *fault* and the *unsettled* window that follows it have ended, or inf if the fault never ends."""
+    is_transient = fault.action in PASSING or fault.effect == Effect.DELETES_PODS
+    ends = (
+        event for event in events if event.fault == fault.fault and not event.begins and event.time_s >= fault.time_s
+    )
+    end_s = fault.time_s if is_transient else next((event.time_s for event in ends), np.inf)
+    return max(end_s, float(unsettled[unsettled[:, 0] < end_s + TURNOVER_S, 1].max())) + 1e-6

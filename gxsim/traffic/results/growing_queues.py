@@ -1,4 +1,7 @@
-"""Queues that grow for as long as the load lasts: at which pod, and by how many requests a second."""
+"""Detect queues that grow without bound, and measure their growth.
+
+Percentiles of such a queue reflect the length of the run rather than the cluster, so reports do not show them.
+"""
 
 from __future__ import annotations
 
@@ -21,8 +24,8 @@ from gxsim.traffic.vectorized.tally import VISITS, WAIT
 if TYPE_CHECKING:
     from gxsim.traffic.run import Traffic
 
-SIGMAS = 3.0  # by which a queue has to grow beyond the random walk of one that is just always busy
-# Chosen: a pod at which requests wait for less than this part of the time that its backlog takes is behind a queue.
+SIGMAS = 3.0  # standard deviations by which growth must exceed the random walk of a queue at exactly 100% load
+# Assumed: if requests wait at a pod for less than this share of its apparent backlog, the real queue is upstream.
 OWN_WAIT = 0.25
 
 GROWING_QUEUES = TableSchema(
@@ -48,7 +51,10 @@ GROWING_QUEUES = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GrowingQueue:
-    """The queue of a ``replica`` of a ``stop`` in the ``slots`` of one stretch; rates are visits per second."""
+    """A queue that grows at one ``replica`` of a ``stop`` during the ``slots`` of a stretch.
+
+    Rates are visits per second.
+    """
 
     stop: int
     replica: int
@@ -59,10 +65,10 @@ class GrowingQueue:
 
 
 def growing_queues(overloads: Overloads) -> list[GrowingQueue]:
-    """The queues that grow up to the end of a stretch, fastest growth first.
+    """Find the queues that are still growing at the end of a stretch, fastest growth first.
 
-    Those are the queues whose stated load is at or above what their pods serve, and those that are seen to grow where
-    the stated load does not tell all.
+    A queue grows if its configured load is at or above capacity. Where the configured load is not conclusive, observed
+    growth also counts.
     """
     traffic = overloads.traffic
     stretch, queues = traffic.slots.stretch, list[GrowingQueue]()
@@ -77,34 +83,36 @@ def growing_queues(overloads: Overloads) -> list[GrowingQueue]:
 
 
 def _lasting(traffic: Traffic, stretch: NDArray) -> NDArray:
-    """The slots of a *stretch* since the last steep change of the load that is not just before its end."""
+    """Return the slot indices of *stretch* since the last steep load change, ignoring changes just before its end."""
     edges_s, steep_s = traffic.slots.edges_s, traffic.load.steep_s
     since_s = steep_s[steep_s <= edges_s[stretch[-1] + 1] - BRIEF_S].max(initial=0.0)
     return stretch[edges_s[stretch + 1] > since_s]
 
 
 def _last_part(traffic: Traffic, slots: NDArray, share: float) -> NDArray:
-    """Those of *slots* that have the last *share* of their time; at least one."""
+    """Return the trailing *slots* that cover the last *share* of their total time, and at least one."""
     lengths_s = traffic.slots.lengths_s[slots]
     to_end_s = lengths_s[::-1].cumsum()[::-1] - lengths_s / 2
     return slots[-max(1, int((to_end_s <= (share + 1e-9) * lengths_s.sum()).sum())) :]
 
 
 def _in_stretch(overloads: Overloads, slots: NDArray) -> Iterator[GrowingQueue]:
+    """Yield the queues that grow during *slots*, the slot indices of one stretch with steady load."""
     traffic, plan = overloads.traffic, overloads.traffic.plan
     half, growing = _last_part(traffic, slots, 1 / 2), set[int]()
-    is_stated = not plan.feeds_back and not plan.degradations and not any(stop.station.changes for stop in plan.stops)
-    for number in plan.order or range(len(plan.stops)):
-        offered, served = _growth(traffic, number, slots)
-        utilisation, visits = overloads.means(number, half)
-        is_over = _is_over(overloads, number, slots) & (not _is_bounded(plan, number, growing))
-        grows = is_over | ((offered > served) & (not is_stated or is_sticky(plan.stops[number])))
-        by_load = is_over & (is_stated | (offered <= served))
+    is_analytic = not plan.feeds_back and not plan.degradations and not any(stop.station.changes for stop in plan.stops)
+    for stop_index in plan.order or range(len(plan.stops)):
+        offered, served = _growth(traffic, stop_index, slots)
+        utilisation, visits = overloads.means(stop_index, half)
+        is_overloaded = _is_over(overloads, stop_index, slots) & (not _is_bounded(plan, stop_index, growing))
+        grows = is_overloaded | ((offered > served) & (not is_analytic or is_sticky(plan.stops[stop_index])))
+        by_load = is_overloaded & (is_analytic | (offered <= served))
         offered[by_load], served[by_load] = visits[by_load], visits[by_load] / np.maximum(utilisation[by_load], 1.0)
-        growing |= {number} if grows.any() else set()
+        if grows.any():
+            growing.add(stop_index)
         for replica in np.flatnonzero(grows).tolist():
             yield GrowingQueue(
-                stop=number,
+                stop=stop_index,
                 replica=replica,
                 slots=slots,
                 offered_rate=float(offered[replica]),
@@ -113,55 +121,66 @@ def _in_stretch(overloads: Overloads, slots: NDArray) -> Iterator[GrowingQueue]:
             )
 
 
-def _is_over(overloads: Overloads, number: int, slots: NDArray) -> NDArray:
-    """(replicas,) whether the stated load is at or above what each serves up to the end of *slots*, and does come."""
+def _is_over(overloads: Overloads, stop_index: int, slots: NDArray) -> NDArray:
+    """Return a mask of the replicas whose configured load saturates them to the end of *slots* and really arrives."""
     traffic = overloads.traffic
     half, quarter = _last_part(traffic, slots, 1 / 2), _last_part(traffic, slots, 1 / 4)
-    (utilisation, visits), (at_end, _) = overloads.means(number, half), overloads.means(number, quarter)
-    stated = visits * traffic.slots.lengths_s[half].sum()
-    does_come = replica_sums(traffic, number, half)[0][VISITS] >= stated - (SIGMAS + 1) * np.sqrt(stated)
-    return (utilisation >= FULL_LOAD) & (at_end >= FULL_LOAD) & does_come
+    (utilisation, visits), (at_end, _) = overloads.means(stop_index, half), overloads.means(stop_index, quarter)
+    expected = visits * traffic.slots.lengths_s[half].sum()
+    arrives = replica_sums(traffic, stop_index, half)[0][VISITS] >= expected - (SIGMAS + 1) * np.sqrt(expected)
+    return (utilisation >= FULL_LOAD) & (at_end >= FULL_LOAD) & arrives
 
 
-def _is_bounded(plan: Plan, number: int, growing: set[int]) -> bool:
-    """Whether a stop refuses visits, or all its calls wait in threads or pools that do, or that are *growing*."""
+def _is_bounded(plan: Plan, stop_index: int, growing: set[int]) -> bool:
+    """Return True if the queue of a stop cannot grow, because it rejects visits or all its callers are throttled.
 
-    def is_held_back(route: Route, step: int) -> bool:
+    A call is throttled if it holds a thread or pooled connection of a stop that is bounded or among the *growing* ones.
+    """
+
+    def is_throttled(route: Route, step: int) -> bool:
         callers = (route.stops[caller] for caller in route.back_to(step, USER)[1:])
-        return any(plan.stops[one].station.holds and (plan.stops[one].is_bounded or one in growing) for one in callers)
+        return any(
+            plan.stops[index].station.holds and (plan.stops[index].is_bounded or index in growing) for index in callers
+        )
 
-    calls = ((route, step) for route in plan.routes for step, stop in enumerate(route.stops) if stop == number)
-    return plan.stops[number].is_bounded or all(is_held_back(*call) for call in calls)
+    calls = ((route, step) for route in plan.routes for step, stop in enumerate(route.stops) if stop == stop_index)
+    return plan.stops[stop_index].is_bounded or all(is_throttled(*call) for call in calls)
 
 
-def _growth(traffic: Traffic, number: int, stretch: NDArray) -> tuple[NDArray, NDArray]:
-    """(replicas,) visits per second offered and served in the second half of a *stretch*; equal if no queue grows."""
-    scv, slots = traffic.plan.stops[number].station.scv, _last_part(traffic, stretch, 1 / 2)
-    sums, alive_s = replica_sums(traffic, number, slots)
+def _growth(traffic: Traffic, stop_index: int, stretch: NDArray) -> tuple[NDArray, NDArray]:
+    """Return the visits per second offered to and served by each replica in the second half of *stretch*.
+
+    The two are equal unless the queue grows significantly.
+    """
+    scv, slots = traffic.plan.stops[stop_index].station.scv, _last_part(traffic, stretch, 1 / 2)
+    sums, alive_s = replica_sums(traffic, stop_index, slots)
     visits, lasts_s = sums[VISITS], float(traffic.slots.lengths_s[slots].sum())
-    excess = _excess(traffic, number, slots, stretch=stretch)
+    excess = _excess(traffic, stop_index, slots, stretch=stretch)
     grows = excess > SIGMAS * np.sqrt(visits * (1 + max(scv, 1.0)))
     if grows.any():
-        grows &= _excess(traffic, number, _last_part(traffic, slots, 1 / 4), stretch=stretch) > 0
+        grows &= _excess(traffic, stop_index, _last_part(traffic, slots, 1 / 4), stretch=stretch) > 0
         grows &= (sums[WAIT] > OWN_WAIT * excess * lasts_s) & (alive_s > lasts_s / 2)
     return visits / lasts_s, (visits - excess * grows) / lasts_s
 
 
-def _excess(traffic: Traffic, number: int, slots: NDArray, *, stretch: NDArray) -> NDArray:
-    """(replicas,) visits of the requests sent in *slots* of a *stretch*, less those served in them.
+def _excess(traffic: Traffic, stop_index: int, slots: NDArray, *, stretch: NDArray) -> NDArray:
+    """Return, for each replica, the visits of requests sent in *slots* minus the visits served in them.
 
-    Requests that wait beyond the stretch hold servers as long as is usual in the next one, so its first requests
-    tell how long that is within it.
+    Requests that wait beyond *stretch* hold servers for as long as is typical of the next one. The holding time is
+    therefore estimated from the first requests of the stretch.
     """
-    holds = traffic.plan.stops[number].station.holds
+    holds = traffic.plan.stops[stop_index].station.holds
     typical = stretch[: max(1, len(stretch) // 8)] if holds and stretch[-1] + 1 < len(traffic.slots.phase) else slots
-    visits, typical_visits = (replica_sums(traffic, number, part)[0][VISITS] for part in (slots, typical))
-    asked_s, done_s = work_asked_s(traffic, number, typical, holds), work_done_s(traffic, number, slots, holds)
-    return visits - np.divide(typical_visits * done_s, asked_s, out=visits.copy(), where=asked_s > 0)
+    visits, typical_visits = (replica_sums(traffic, stop_index, part)[0][VISITS] for part in (slots, typical))
+    offered_s, done_s = (
+        work_asked_s(traffic, stop_index, typical, holds),
+        work_done_s(traffic, stop_index, slots, holds),
+    )
+    return visits - np.divide(typical_visits * done_s, offered_s, out=visits.copy(), where=offered_s > 0)
 
 
 def growing_queue_table(traffic: Traffic, queues: Sequence[GrowingQueue]) -> Table:
-    """One row for each of *queues*."""
+    """Build the ``growing_queues`` table, with one row for each of *queues*."""
     rows = []
     for queue in queues:
         stop, edges_s = traffic.plan.stops[queue.stop], traffic.slots.edges_s
@@ -183,24 +202,24 @@ def growing_queue_table(traffic: Traffic, queues: Sequence[GrowingQueue]) -> Tab
 
 
 def in_endless_queues(traffic: Traffic, queues: Sequence[GrowingQueue]) -> NDArray:
-    """(routes, populations, slots) requests that wait in an endless one of *queues*.
+    """Estimate the (routes, populations, slots) number of requests that wait in one of the endless *queues*.
 
-    A stop whose queue grows both before any fault and at the end of the run counts for all the time between. Paths
-    with a patience have none: what waits so long is no answer.
+    If a stop's queue grows both before any fault and at the end of the run, the time between counts too. Paths with a
+    patience count none, because their users give up instead.
     """
     tally, slots = traffic.tally, len(traffic.slots.phase)
     waiting = np.zeros((len(traffic.plan.routes), len(traffic.plan.entry), slots))
-    for number in {queue.stop for queue in queues if queue.endless}:
-        visits = tally.replicas[number][VISITS].reshape(-1, *waiting.shape[1:])
+    for stop_index in {queue.stop for queue in queues if queue.endless}:
+        visits = tally.replicas[stop_index][VISITS].reshape(-1, *waiting.shape[1:])
         grows = np.zeros((len(visits), 1, slots), bool)
-        own = [queue for queue in queues if queue.stop == number and queue.endless]
-        for queue in own:
+        stop_queues = [queue for queue in queues if queue.stop == stop_index and queue.endless]
+        for queue in stop_queues:
             grows[queue.replica, :, queue.slots] = True
         if grows[..., 0].any() and grows[..., -1].any():
             grows |= grows.any(axis=2, keepdims=True) & ~grows.any(axis=0, keepdims=True)
         share = (visits * grows).sum(axis=0) / visits.sum(axis=0).clip(min=1.0)
         for index, route in enumerate(traffic.plan.routes):
-            if number in route.stops and route.path.patience_s is None:
-                reaching = tally.steps[index][route.stops.index(number)][VISITS].reshape(share.shape)
+            if stop_index in route.stops and route.path.patience_s is None:
+                reaching = tally.steps[index][route.stops.index(stop_index)][VISITS].reshape(share.shape)
                 waiting[index] = np.maximum(waiting[index], share * reaching)
     return waiting

@@ -1,4 +1,4 @@
-"""When a step is sent more than its busiest pod serves, why, and until when requests wait for it."""
+"""Find when a step receives more than its busiest pod can serve, why, and until when its queue lasts."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ if TYPE_CHECKING:
 START, LESS_CAPACITY, RETRIES = "start", "less capacity", "retries"
 LOAD_FALLS, MORE_CAPACITY = "less load", "more capacity"
 FULL_LOAD = 1 - 1e-9  # utilisation
-ALWAYS_BUSY = 0.97  # chosen: the utilisation from which waits tell of the callers' load, and not of the pod
-BUSY = 0.5  # chosen: where no pod is so busy in a slot, none is overloaded in it
-MULTIPLIED, SIGMAS = 1.2, 4.0  # chosen: retries multiply calls by this factor at least, and beyond chance
-BRIEF_S = 10.0  # chosen: an overload or a pause in one that is shorter says little
+ALWAYS_BUSY = 0.97  # assumed: above this utilisation, waiting times reflect the load rather than the pod
+BUSY = 0.5  # assumed: a slot in which no pod reaches this utilisation has no overload
+MULTIPLIED, SIGMAS = 1.2, 4.0  # assumed: retries must multiply calls by this factor, and beyond random variation
+BRIEF_S = 10.0  # assumed: shorter overloads, and shorter gaps between them, are insignificant
 
 OVERLOADS = TableSchema(
     "overloads",
@@ -57,10 +57,10 @@ OVERLOADS = TableSchema(
 
 
 class Overloads:
-    """The load of the stops of *traffic* in pieces of time, within which no slot, rate or endpoint changes.
+    """The configured load of each stop, in pieces of time within which no slot, rate or endpoint changes.
 
-    ``edges_s`` (pieces + 1,) bound them, and ``slot`` (pieces,) has each. ``loads`` are by stop, and 0 in stretches in
-    which no pod is busy. ``busy`` (replicas, slots) is, by stop, the utilisation that the requests of the run gave.
+    ``edges_s`` (pieces + 1,) bounds the pieces, and ``slot`` is the slot of each. ``loads`` is keyed by stop index and
+    is 0 in stretches without a busy pod. ``busy`` holds the simulated (replicas, slots) utilisation of each stop.
     """
 
     def __init__(self, traffic: Traffic):
@@ -71,102 +71,116 @@ class Overloads:
         self.lengths_s = np.diff(self.edges_s)
         self.slot = np.searchsorted(slots.edges_s, self.edges_s[:-1], side="right") - 1
         self.rates = traffic.load.at(self.edges_s[:-1])
-        self.busy = [_busy(traffic, number) for number in range(len(stops))]
+        self.busy = [_busy(traffic, stop_index) for stop_index in range(len(stops))]
         self.loads = self._loads()
 
     def table(self) -> Table:
-        """The table ``overloads``."""
-        rows = [row for number in self.loads for row in self._rows(number)]
+        """Build the ``overloads`` table, in order of time."""
+        rows = [row for stop_index in self.loads for row in self._rows(stop_index)]
         return OVERLOADS.table(sorted(rows, key=lambda row: row["from_s"]))
 
-    def means(self, number: int, slots: NDArray) -> tuple[NDArray, NDArray]:
-        """(replicas,) the utilisation of a stop and its visits a second, by the stated load of some *slots*."""
-        if number not in self.loads:
-            return np.zeros(len(self.busy[number])), np.zeros(len(self.busy[number]))
-        load, lengths_s = self.loads[number], self.lengths_s * np.isin(self.slot, slots)
+    def means(self, stop_index: int, slots: NDArray) -> tuple[NDArray, NDArray]:
+        """Return the mean utilisation and visits per second of a stop's replicas, by the configured load in *slots*."""
+        if stop_index not in self.loads:
+            return np.zeros(len(self.busy[stop_index])), np.zeros(len(self.busy[stop_index]))
+        load, lengths_s = self.loads[stop_index], self.lengths_s * np.isin(self.slot, slots)
         weights = load.reaching * lengths_s / lengths_s.sum()
         return weights @ load.utilisation, weights @ load.visits
 
     def _loads(self) -> dict[int, OfferedLoad]:
-        """The loads of the stops that are ever busy."""
+        """Compute the offered load of each stop that is ever busy, keyed by stop index."""
         traffic, stretch = self.traffic, self.traffic.slots.stretch
-        is_busy = np.array([(own >= BUSY).any(axis=0) for own in self.busy])
+        is_busy = np.array([(utilisation >= BUSY).any(axis=0) for utilisation in self.busy])
         loads = {}
-        for number in np.flatnonzero(is_busy.any(axis=1)).tolist():
-            visits, work, servers = np.zeros((3, len(self.slot), len(self.busy[number])))
-            loads[number] = OfferedLoad(visits=visits, work=work, servers=servers, reaching=np.ones(len(self.slot)))
+        for stop_index in np.flatnonzero(is_busy.any(axis=1)).tolist():
+            visits, work, servers = np.zeros((3, len(self.slot), len(self.busy[stop_index])))
+            loads[stop_index] = OfferedLoad(visits=visits, work=work, servers=servers, reaching=np.ones(len(self.slot)))
         rates = self._admitted()[:, :, None] * self.rates[:, None]
         epoch = np.searchsorted(self.changes_s, self.edges_s[:-1], side="right")
         for index in np.unique(stretch[is_busy.any(axis=0)]).tolist():
             inside, sticky = stretch[self.slot] == index, _sticky_visits(traffic, np.flatnonzero(stretch == index))
-            for pieces in (np.flatnonzero(inside & (epoch == own)) for own in np.unique(epoch[inside])):
+            for pieces in (np.flatnonzero(inside & (epoch == value)) for value in np.unique(epoch[inside])):
                 parts = offered_loads(traffic.plan, self.edges_s[pieces], rates[pieces], sticky)
-                for number, load in loads.items():
-                    load.visits[pieces], load.work[pieces] = parts[number].visits, parts[number].work
-                    load.servers[pieces], load.reaching[pieces] = parts[number].servers, parts[number].reaching
+                for stop_index, load in loads.items():
+                    load.visits[pieces], load.work[pieces] = parts[stop_index].visits, parts[stop_index].work
+                    load.servers[pieces], load.reaching[pieces] = parts[stop_index].servers, parts[stop_index].reaching
         return loads
 
     def _admitted(self) -> NDArray:
-        """(pieces, routes) the share of all requests that takes each route, and that its rate limits let pass."""
+        """Return the (pieces, routes) share of all requests that takes each route and passes its rate limits."""
         plan, tally = self.traffic.plan, self.traffic.tally
         shape = (len(plan.routes), len(plan.entry), -1)
         sent, limited = (counts.reshape(shape).sum(axis=1) for counts in (tally.sent, tally.outcomes[:, RATE_LIMITED]))
         shares = np.array([route.path.share for route in plan.routes])
         return (1 - limited / sent.clip(min=1)).T[self.slot] * shares / shares.sum()
 
-    def _rows(self, number: int) -> Iterator[dict[str, Any]]:
-        load, busy = self.loads[number], self.busy[number].max(axis=0)
+    def _rows(self, stop_index: int) -> Iterator[dict[str, Any]]:
+        """Yield a row for each overload of a stop: first those by configured load, then those that retries sustain."""
+        load, busy = self.loads[stop_index], self.busy[stop_index].max(axis=0)
         worst = load.utilisation.max(axis=1) * load.reaching
-        is_over = (worst >= FULL_LOAD) & (busy[self.slot] >= BUSY)
-        is_over = self._without_pauses(is_over)
-        factors = self._retry_factors(number)
-        is_retried = ((busy >= ALWAYS_BUSY) & (factors > 1))[self.slot] & (worst * factors[self.slot] >= 1) & ~is_over
-        for first, past in zip(*runs(is_over), strict=True):
-            yield self._row(number, first, past, first + int(np.argmax(worst[first:past].round(9))))
-        for begin, end in zip(*runs(self._without_pauses(is_retried | is_over)), strict=True):
+        is_overloaded = (worst >= FULL_LOAD) & (busy[self.slot] >= BUSY)
+        is_overloaded = self._without_pauses(is_overloaded)
+        factors = self._retry_factors(stop_index)
+        is_retried = (
+            ((busy >= ALWAYS_BUSY) & (factors > 1))[self.slot] & (worst * factors[self.slot] >= 1) & ~is_overloaded
+        )
+        for first, past in zip(*runs(is_overloaded), strict=True):
+            yield self._row(stop_index, first, past, first + int(np.argmax(worst[first:past].round(9))))
+        for begin, end in zip(*runs(self._without_pauses(is_retried | is_overloaded)), strict=True):
             if not len(pieces := begin + np.flatnonzero(is_retried[begin:end])):
                 continue
             first, past = int(pieces[0]), int(pieces[-1]) + 1
             lengths_s = self.lengths_s[pieces]
-            row = self._row(number, first, past, pieces[np.searchsorted(lengths_s.cumsum(), lengths_s.sum() / 2)])
+            row = self._row(stop_index, first, past, pieces[np.searchsorted(lengths_s.cumsum(), lengths_s.sum() / 2)])
             factor = np.average(factors[self.slot[pieces]], weights=lengths_s)
             yield row | {"cause": RETRIES, "retried_rate": float(factor * row["offered_rate"])}
 
-    def _without_pauses(self, holds: NDArray) -> NDArray:
-        """*holds* (pieces,), also in brief times between two in which it does."""
-        holds, (firsts, pasts) = holds.copy(), runs(holds)
+    def _without_pauses(self, mask: NDArray) -> NDArray:
+        """Return a copy of *mask* (pieces,) in which gaps shorter than ``BRIEF_S`` between True runs are filled."""
+        mask, (firsts, pasts) = mask.copy(), runs(mask)
         for past, first in zip(pasts[:-1], firsts[1:], strict=True):
-            holds[past:first] = self.edges_s[first] - self.edges_s[past] < BRIEF_S
-        return holds
+            mask[past:first] = self.edges_s[first] - self.edges_s[past] < BRIEF_S
+        return mask
 
-    def _retry_factors(self, number: int) -> NDArray:
-        """(slots,) how many times the stated visits come to a stop with retries; 1 where that is not many more."""
+    def _retry_factors(self, stop_index: int) -> NDArray:
+        """Return the factor by which retries multiply the visits to a stop in each slot; 1 if insignificant."""
         plan, tally, slots = self.traffic.plan, self.traffic.tally, len(self.traffic.slots.phase)
-        first, again = tally.sent.reshape(-1, slots).sum(axis=0), tally.attempts.reshape(-1, slots).sum(axis=0)
+        first_tries, all_tries = (
+            tally.sent.reshape(-1, slots).sum(axis=0),
+            tally.attempts.reshape(-1, slots).sum(axis=0),
+        )
         has_retries = any(stop.station.retries or stop.station.upstream for stop in plan.stops)
         has_retries = has_retries or any(users.retries for users in plan.model.populations)
-        if has_retries and not any(stop.starts_empty.any() for stop in plan.stops):  # misses add visits, too
-            first = np.bincount(self.slot, self.loads[number].visits.sum(axis=1) * self.lengths_s, slots)
-            is_stated = [not users.users for users in plan.model.populations]
-            again = tally.replicas[number][VISITS].sum(axis=0).reshape(-1, slots)[is_stated].sum(axis=0)
-        is_more = (first > 0) & (again > np.maximum(MULTIPLIED * first, first + SIGMAS * np.sqrt(first)))
-        return np.divide(again, first, out=np.ones(slots), where=is_more)
+        if has_retries and not any(stop.starts_empty.any() for stop in plan.stops):  # cold caches also add visits
+            first_tries = np.bincount(self.slot, self.loads[stop_index].visits.sum(axis=1) * self.lengths_s, slots)
+            is_open_loop = [not users.users for users in plan.model.populations]
+            all_tries = tally.replicas[stop_index][VISITS].sum(axis=0).reshape(-1, slots)[is_open_loop].sum(axis=0)
+        is_significant = (first_tries > 0) & (
+            all_tries > np.maximum(MULTIPLIED * first_tries, first_tries + SIGMAS * np.sqrt(first_tries))
+        )
+        return np.divide(all_tries, first_tries, out=np.ones(slots), where=is_significant)
 
-    def _row(self, number: int, first: int, past: int, worst: int) -> dict[str, Any]:
-        """The overload of a stop from piece *first* up to *past*, with the figures of the piece *worst*."""
-        stop, load, sent = self.traffic.plan.stops[number], self.loads[number], self.rates.sum(axis=1)
+    def _row(self, stop_index: int, first: int, past: int, worst: int) -> dict[str, Any]:
+        """Build the row for an overload during the pieces ``range(first, past)``, with the values of piece *worst*."""
+        stop, load, sent = self.traffic.plan.stops[stop_index], self.loads[stop_index], self.rates.sum(axis=1)
         replica, time_s = int(np.argmax(load.utilisation[worst])), float(self.edges_s[worst])
         rise = self.traffic.load.rise_at(float(self.edges_s[first]))
         has_risen = first > 0 and (self.rates[first] > self.rates[first - 1]).any()
-        has_fallen = past < len(sent) and (self.rates[past] < self.rates[past - 1]).any()
+        if first == 0:
+            cause = START
+        else:
+            cause = rise[0] if rise and has_risen else LESS_CAPACITY
+        ended_by = None
+        if past < len(sent):
+            ended_by = LOAD_FALLS if (self.rates[past] < self.rates[past - 1]).any() else MORE_CAPACITY
         return {
             "step": stop.name,
             "from_s": float(self.edges_s[first]),
             "to_s": float(self.edges_s[past]),
-            "busy_until_s": self._busy_until_s(number, past),
-            "cause": START if first == 0 else rise[0] if rise and has_risen else LESS_CAPACITY,
+            "busy_until_s": self._busy_until_s(stop_index, past),
+            "cause": cause,
             "population": rise and rise[1],
-            "ended_by": None if past == len(sent) else LOAD_FALLS if has_fallen else MORE_CAPACITY,
+            "ended_by": ended_by,
             "offered_rate": float(sent[worst]),
             "retried_rate": None,
             "saturation_rate": float(sent[worst] / load.utilisation[worst, replica]),
@@ -181,22 +195,24 @@ class Overloads:
             "assumed": stop.station.assumed,
         }
 
-    def _busy_until_s(self, number: int, past: int) -> float:
-        """The end of the first slot from piece *past* on in which no pod of a stop is always busy."""
-        is_free = self.busy[number].max(axis=0)[self.slot[past:]] < ALWAYS_BUSY
+    def _busy_until_s(self, stop_index: int, past: int) -> float:
+        """Return the end of the first slot from piece *past* on without a saturated pod, or else the horizon."""
+        is_free = self.busy[stop_index].max(axis=0)[self.slot[past:]] < ALWAYS_BUSY
         if not is_free.any():
             return self.traffic.horizon_s
         return float(self.traffic.slots.edges_s[self.slot[past + int(np.argmax(is_free))] + 1])
 
 
-def _busy(traffic: Traffic, number: int) -> NDArray:
-    """(replicas, slots) the share of each slot for which the servers of each pod of a stop were taken."""
-    stop, edges_s = traffic.plan.stops[number], traffic.slots.edges_s
-    done_s, could_s = work_done_by_slot_s(traffic, number), stop.could_by_time_s(edges_s[:-1], edges_s[1:])
-    return np.divide(done_s, could_s, out=np.zeros(done_s.shape), where=could_s > 0)
+def _busy(traffic: Traffic, stop_index: int) -> NDArray:
+    """Return the (replicas, slots) share of each slot for which the servers of a stop were occupied."""
+    stop, edges_s = traffic.plan.stops[stop_index], traffic.slots.edges_s
+    done_s, capacity_s = work_done_by_slot_s(traffic, stop_index), stop.could_by_time_s(edges_s[:-1], edges_s[1:])
+    return np.divide(done_s, capacity_s, out=np.zeros(done_s.shape), where=capacity_s > 0)
 
 
 def _sticky_visits(traffic: Traffic, slots: NDArray) -> dict[int, NDArray]:
-    """By stop whose pods are chosen by kept connections or hashes, (replicas,) the visits a second in *slots*."""
-    sums = {n: replica_sums(traffic, n, slots) for n, stop in enumerate(traffic.plan.stops) if is_sticky(stop)}
-    return {number: own[VISITS] / alive_s.clip(min=1e-9) for number, (own, alive_s) in sums.items()}
+    """Return the visits per second to each replica in *slots*, by stop with persistent connections or hashing."""
+    sums = {
+        index: replica_sums(traffic, index, slots) for index, stop in enumerate(traffic.plan.stops) if is_sticky(stop)
+    }
+    return {stop_index: totals[VISITS] / alive_s.clip(min=1e-9) for stop_index, (totals, alive_s) in sums.items()}

@@ -1,4 +1,4 @@
-"""What each replica of a stop did in some slots of a run: visits, waits and work."""
+"""Sum the visits, waiting time and work of each replica of a stop over selected slots."""
 
 from __future__ import annotations
 
@@ -13,10 +13,13 @@ if TYPE_CHECKING:
     from gxsim.traffic.run import Traffic
 
 
-def replica_sums(traffic: Traffic, number: int, slots: NDArray) -> tuple[NDArray, NDArray]:
-    """Sums (4, replicas) of a stop for the requests sent in some slots, and how long each replica lived in them."""
-    edges_s, replicas = traffic.slots.edges_s, traffic.plan.stops[number].endpoints.replicas
-    by_slot = traffic.tally.replicas[number].reshape(
+def replica_sums(traffic: Traffic, stop_index: int, slots: NDArray) -> tuple[NDArray, NDArray]:
+    """Return a stop's (4, replicas) sums for the requests sent in *slots*, and each replica's seconds alive then.
+
+    The rows are ``VISITS``, ``TRAVEL``, ``WAIT`` and ``SERVICE``.
+    """
+    edges_s, replicas = traffic.slots.edges_s, traffic.plan.stops[stop_index].endpoints.replicas
+    by_slot = traffic.tally.replicas[stop_index].reshape(
         4, len(replicas.node), len(traffic.plan.entry), len(traffic.slots.phase)
     )
     begin, end = edges_s[:-1][slots], edges_s[1:][slots]
@@ -24,24 +27,29 @@ def replica_sums(traffic: Traffic, number: int, slots: NDArray) -> tuple[NDArray
     return by_slot[..., slots].sum(axis=(2, 3)), overlap_s.clip(min=0.0).sum(axis=1)
 
 
-def work_asked_s(traffic: Traffic, number: int, slots: NDArray, taken: bool = False) -> NDArray:
-    """(replicas,) work of a stop for the requests sent in some slots; *taken*: how long they took servers."""
-    if not taken:
-        return replica_sums(traffic, number, slots)[0][SERVICE]
-    taken_s = traffic.tally.held_s[traffic.tally.held[number]]
-    by_slot = taken_s.reshape(len(taken_s), len(traffic.plan.entry), len(traffic.slots.phase))
+def work_asked_s(traffic: Traffic, stop_index: int, slots: NDArray, held: bool = False) -> NDArray:
+    """Return the service time at each replica of the requests sent in *slots*, or their holding time if *held*."""
+    if not held:
+        return replica_sums(traffic, stop_index, slots)[0][SERVICE]
+    held_s = traffic.tally.held_s[traffic.tally.held[stop_index]]
+    by_slot = held_s.reshape(len(held_s), len(traffic.plan.entry), len(traffic.slots.phase))
     return by_slot[..., slots].sum(axis=(1, 2))
 
 
-def work_done_s(traffic: Traffic, number: int, slots: NDArray, taken: bool = False) -> NDArray:
-    """(replicas,) work that a stop did within some slots, for any request; *taken*: how long servers were taken."""
-    moved_s = traffic.tally.moved_s[number][:, slots].sum(axis=1)
-    return (work_asked_s(traffic, number, slots, taken) + moved_s).clip(min=0.0)
+def work_done_s(traffic: Traffic, stop_index: int, slots: NDArray, taken: bool = False) -> NDArray:
+    """Return the service that each replica performed within *slots*, whenever its requests were sent.
+
+    If *taken* is set, return the time for which its servers were held instead.
+    """
+    moved_s = traffic.tally.moved_s[stop_index][:, slots].sum(axis=1)
+    return (work_asked_s(traffic, stop_index, slots, taken) + moved_s).clip(min=0.0)
 
 
-def work_done_by_slot_s(traffic: Traffic, number: int) -> NDArray:
-    """(replicas, slots) for how long the servers of a stop were taken within each slot."""
+def work_done_by_slot_s(traffic: Traffic, stop_index: int) -> NDArray:
+    """Return the (replicas, slots) seconds for which the servers of a stop were occupied within each slot."""
     tally, slots = traffic.tally, len(traffic.slots.phase)
-    asked_s = tally.held_s[tally.held[number]] if number in tally.held else tally.replicas[number][SERVICE]
-    by_slot_s = asked_s.reshape(len(asked_s), len(traffic.plan.entry), slots).sum(axis=1)
-    return (by_slot_s + tally.moved_s[number][:, :slots]).clip(min=0.0)
+    offered_s = (
+        tally.held_s[tally.held[stop_index]] if stop_index in tally.held else tally.replicas[stop_index][SERVICE]
+    )
+    by_slot_s = offered_s.reshape(len(offered_s), len(traffic.plan.entry), slots).sum(axis=1)
+    return (by_slot_s + tally.moved_s[stop_index][:, :slots]).clip(min=0.0)

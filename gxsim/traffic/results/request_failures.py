@@ -1,4 +1,4 @@
-"""At which step requests fail, why and when: the counts of a run, laid beside what its steps were like then."""
+"""Attribute failed requests to a step, cause and interval, by comparing the counts with the state of each step."""
 
 from __future__ import annotations
 
@@ -42,12 +42,12 @@ REQUEST_FAILURES = TableSchema(
     ),
     given_by=("gxsim paths",),
 )
-OF_LOAD = (tally.FULL, tally.TOO_LATE, tally.TIMED_OUT, tally.RATE_LIMITED)  # causes that need no fault
-MANY = 10  # chosen: where so many requests fail in each slot, several slots without any are no chance
-MORE_FACTOR, MORE_SHARE = 2.0, 0.05  # chosen: by which a share of failures has to exceed the usual one to be news
-SAMPLES = 16  # moments of a slot at which the steps are looked at
+OF_LOAD = (tally.FULL, tally.TOO_LATE, tally.TIMED_OUT, tally.RATE_LIMITED)  # causes that can occur without a fault
+MANY = 10  # assumed: with this many failures per slot, several slots without any are not random
+MORE_FACTOR, MORE_SHARE = 2.0, 0.05  # assumed: how far a failure share must exceed the baseline to be a surge
+SAMPLES = 16  # times per slot at which the state of the steps is sampled
 UNKNOWN_STEP = -1
-# What callers find behind a step where requests fail for a cause.
+# The target codes that explain each cause of failure.
 TARGETS = {
     tally.DEAD_POD: (REFUSED,),
     tally.DEAD_NODE: (SILENT,),
@@ -57,7 +57,7 @@ TARGETS = {
 
 
 class Key(NamedTuple):
-    """Requests of a ``route`` that fail at a ``step`` for a ``cause``, ``from_start`` on or only later."""
+    """A class of failed requests: ``route``, ``step`` and ``cause`` indices, and whether they fail from the start."""
 
     route: int
     step: int
@@ -66,7 +66,7 @@ class Key(NamedTuple):
 
 
 class Failures:
-    """The failed requests of *traffic*; ``counts`` has (slots,) of them by their ``Key``."""
+    """The failed requests of *traffic*. ``counts`` maps each ``FailureKey`` to its number of failures in each slot."""
 
     def __init__(self, traffic: Traffic):
         self.traffic, self.slots = traffic, traffic.slots
@@ -78,35 +78,47 @@ class Failures:
             if cause != tally.ANSWERED:
                 counts = outcomes[route, cause]
                 counts = self._when_lost(traffic.plan.routes[route], counts) if cause == tally.LOST else counts
-                for step, own in self._by_step(route, cause, counts):
-                    usual = self._from_start(own, outcomes[route].sum(axis=0), is_of_load=cause in OF_LOAD)
-                    parts = {Key(route, step, cause, True): usual, Key(route, step, cause, False): own - usual}
+                for step, step_counts in self._by_step(route, cause, counts):
+                    baseline = self._from_start(
+                        step_counts, outcomes[route].sum(axis=0), is_load_related=cause in OF_LOAD
+                    )
+                    parts = {
+                        Key(route, step, cause, True): baseline,
+                        Key(route, step, cause, False): step_counts - baseline,
+                    }
                     self.counts |= {key: part for key, part in parts.items() if part.any()}
 
     def table(self) -> Table:
-        """The table ``request_failures``."""
+        """Build the ``request_failures`` table, largest count first."""
         return REQUEST_FAILURES.table(sorted(map(self._row, self.counts), key=lambda row: -row["failed"]))
 
-    def _from_start(self, counts: NDArray, sent: NDArray, *, is_of_load: bool) -> NDArray:
-        """(slots,) those of *counts* that fail as they do in the first half of the time before anything changes."""
-        rise_s = self.traffic.load.rises_s.min(initial=np.inf) if is_of_load else np.inf
+    def _from_start(self, counts: NDArray, sent: NDArray, *, is_load_related: bool) -> NDArray:
+        """Return the part of *counts* (slots,) that continues failures seen in the first half of the initial stretch.
+
+        For load-related causes, a queue that overflows only after a while and later surges are not part of the
+        baseline.
+        """
+        rise_s = self.traffic.load.rises_s.min(initial=np.inf) if is_load_related else np.inf
         first = np.flatnonzero((self.slots.stretch == 0) & (self.slots.edges_s[:-1] < rise_s))
-        is_calm = self.slots.phase[0] == BEFORE or not self.slots.stretch.any()
+        is_baseline = self.slots.phase[0] == BEFORE or not self.slots.stretch.any()
         is_long = self.slots.lengths_s[first].sum() > 1.0
         half = first[: max(1, len(first) // 2) if rise_s < np.inf else len(first) // 2]
-        if not (is_calm or is_long) or not counts[half].any():
+        if not (is_baseline or is_long) or not counts[half].any():
             return np.zeros_like(counts)
-        if not is_of_load:
+        if not is_load_related:
             return counts
         begins = int(np.argmax(counts[first] > 0))
         if begins > 1 and (counts[first[begins + 1 :]] > 0).all() and counts[first[begins:]].mean() >= MANY:
             return np.zeros_like(counts)
         shares = counts / sent.clip(min=1)
-        is_more = (shares > MORE_FACTOR * shares[first].max() + MORE_SHARE) & (counts >= MANY)
-        return counts * ~is_more
+        is_surge = (shares > MORE_FACTOR * shares[first].max() + MORE_SHARE) & (counts >= MANY)
+        return counts * ~is_surge
 
     def failing(self, counts: NDArray) -> NDArray:
-        """(slots,) those with failures, but for the last of a calm time: its requests were under way at a change."""
+        """Return a mask of the slots in which *counts* has failures.
+
+        A baseline slot just before a fault or load increase is left out: its requests were in flight when that began.
+        """
         fails, stretch = counts > 0, self.slots.stretch
         is_last = np.append(np.diff(stretch) > 0, False) & np.isin(self.slots.phase, (BEFORE, AFTER))
         fails &= ~(is_last & (np.bincount(stretch, fails)[stretch] == 1))
@@ -115,7 +127,7 @@ class Failures:
         return fails & ~(before_rise & np.isin(self.slots.phase, (BEFORE, AFTER)) & np.append(fails[1:], False))
 
     def span_s(self, counts: NDArray) -> tuple[float, float]:
-        """From when to when requests with these *counts* (slots,) fail."""
+        """Return the start and end of the time in which the requests in *counts* (slots,) fail."""
         edges_s, failing = self.slots.edges_s, np.flatnonzero(self.failing(counts))
         if not len(failing):
             ends_s = edges_s[np.flatnonzero(counts) + 1]
@@ -123,16 +135,18 @@ class Failures:
         return float(edges_s[failing[0]]), float(edges_s[failing[-1] + 1])
 
     def _row(self, key: Key) -> dict[str, Any]:
-        (number, step, cause, from_start), plan = key, self.traffic.plan
-        route = plan.routes[number]
+        (route_index, step, cause, from_start), plan = key, self.traffic.plan
+        route = plan.routes[route_index]
         name = "" if step == UNKNOWN_STEP else route.steps[step]
         is_certain = name not in route.path.inferred
         if cause == tally.NO_LOOKUP:
-            steps = [route.steps[one] for one in route.lookups] or route.path.steps
-            is_certain = any(is_known_to_look_up(plan.model, route.path, one) for one in steps)
+            steps = [route.steps[index] for index in route.lookups] or route.path.steps
+            is_certain = any(is_known_to_look_up(plan.model, route.path, looked_up) for looked_up in steps)
         from_s, to_s = self.span_s(self.counts[key])
         if cause == tally.DENIED and step in route.denials:
-            is_certain = any(is_denial_certain(plan.model, route.path, name, one) for one in route.denials[step].listed)
+            is_certain = any(
+                is_denial_certain(plan.model, route.path, name, denial) for denial in route.denials[step].listed
+            )
         return {
             "path": route.path.name,
             "step": name,
@@ -145,12 +159,9 @@ class Failures:
         }
 
     def _when_lost(self, route: Route, counts: NDArray) -> NDArray:
-        """*counts* (slots,) of lost requests; those sent in a calm stretch count in the next, whose pods took them."""
-        stops, stretch, counts = (
-            [self.traffic.plan.stops[one] for one in route.stops],
-            self.slots.stretch,
-            counts.copy(),
-        )
+        """Move requests lost in a baseline stretch to the next one, in which their pods ended. *counts* is by slot."""
+        stops = [self.traffic.plan.stops[index] for index in route.stops]
+        stretch, counts = self.slots.stretch, counts.copy()
         if any(stop.station.changes for stop in stops):
             return counts
         ends = np.histogram(np.concatenate([stop.endpoints.replicas.end_s for stop in stops]), self.slots.edges_s)[0]
@@ -160,46 +171,57 @@ class Failures:
                 counts[first], counts[before] = counts[first] + counts[before].sum(), 0
         return counts
 
-    def _by_step(self, number: int, cause: int, counts: NDArray) -> Iterator[tuple[int, NDArray]]:
-        """The steps at which the *counts* (slots,) of a route and *cause* arise, each with its part of them."""
+    def _by_step(self, route_index: int, cause: int, counts: NDArray) -> Iterator[tuple[int, NDArray]]:
+        """Split the *counts* (slots,) of a route and *cause* among the steps.
+
+        Yield (step or ``UNKNOWN_STEP``, counts).
+        """
         is_denied = cause == tally.DENIED
-        weights = self._denied_shares(number) if is_denied else self._weights(self.traffic.plan.routes[number], cause)
-        for shift in (-1, 1):  # requests are counted when they are sent, and fail a little later
+        weights = (
+            self._denied_shares(route_index)
+            if is_denied
+            else self._weights(self.traffic.plan.routes[route_index], cause)
+        )
+        for shift in (-1, 1):  # requests are counted when sent, but fail slightly later
             weights = np.where(weights.any(axis=0), weights, np.roll(weights, shift, axis=1))
         weights = np.where(weights.any(axis=0), weights, weights.sum(axis=1, keepdims=True))
         weights = np.vstack([~weights.any(axis=0), weights])
         parts = np.diff(np.rint(counts * weights.cumsum(axis=0) / weights.sum(axis=0)), axis=0, prepend=0)
         yield from ((step, part.astype(np.int64)) for step, part in enumerate(parts, UNKNOWN_STEP) if part.any())
 
-    def _denied_shares(self, number: int) -> NDArray:
-        """(steps, slots) the share of the requests of a route that network policies are to be expected to refuse."""
+    def _denied_shares(self, route_index: int) -> NDArray:
+        """Return the (steps, slots) expected share of a route's requests that NetworkPolicies deny."""
         plan = self.traffic.plan
-        steps, changes_s = len(plan.routes[number].stops), plan.changes_s
-        if len(denials := plan.routes[number].denials) == 1:
+        steps, changes_s = len(plan.routes[route_index].stops), plan.changes_s
+        if len(denials := plan.routes[route_index].denials) == 1:
             return np.outer(np.isin(np.arange(steps), list(denials)), np.ones(len(self.times_s)))
-        epochs, of_slot = np.unique(np.searchsorted(changes_s, self.times_s[:, 0], side="right"), return_inverse=True)
-        trees = (call_trees(plan, time_s)(number) for time_s in changes_s[epochs - 1].tolist())
-        shares = np.array([refused_by_step(tree)[:, [CALL, LOOKUP]].sum(axis=1) for tree in trees]).T[:, of_slot]
-        return shares if shares.any() else np.outer(np.isin(np.arange(steps), list(denials)), np.ones(len(of_slot)))
+        epochs, slot_epoch = np.unique(
+            np.searchsorted(changes_s, self.times_s[:, 0], side="right"), return_inverse=True
+        )
+        trees = (call_trees(plan, time_s)(route_index) for time_s in changes_s[epochs - 1].tolist())
+        shares = np.array([refused_by_step(tree)[:, [CALL, LOOKUP]].sum(axis=1) for tree in trees]).T[:, slot_epoch]
+        return shares if shares.any() else np.outer(np.isin(np.arange(steps), list(denials)), np.ones(len(slot_epoch)))
 
     def _weights(self, route: Route, cause: int) -> NDArray:
-        """(steps, slots) the share of requests that is to be expected to fail at each step for *cause*."""
+        """Return (steps, slots) weights in proportion to the requests expected to fail at each step with *cause*."""
         plan, weights, reaching = self.traffic.plan, [], np.ones(self.times_s.shape)
-        for step, stop in enumerate(plan.stops[number] for number in route.stops):
+        for step, stop in enumerate(plan.stops[index] for index in route.stops):
             callers = None if is_external(plan, route, step) else plan.stops[route.stops[route.callers[step]]]
             shares = self._shares(stop, callers)
             for window in stale_windows(plan, route.stops[step]):
-                for own in (tally.DEAD_NODE, tally.HANGING_POD, tally.TIMED_OUT):
-                    shares[own] += within(self.times_s, window) / stop.endpoints.count.max(initial=1)
+                for stale_cause in (tally.DEAD_NODE, tally.HANGING_POD, tally.TIMED_OUT):
+                    shares[stale_cause] += within(self.times_s, window) / stop.endpoints.count.max(initial=1)
             weights.append((reaching * shares.get(cause, 0.0)).mean(axis=1))
             if cause == tally.LOST and not stop.within:
                 weights[-1] = np.histogram(stop.endpoints.replicas.end_s - 1e-6, self.slots.edges_s)[0].astype(float)
-            failing = sum(share for own, share in shares.items() if own not in (tally.TIMED_OUT, tally.FULL))
+            failing = sum(
+                share for other_cause, share in shares.items() if other_cause not in (tally.TIMED_OUT, tally.FULL)
+            )
             reaching = reaching * np.clip(1 - failing, 1e-6, 1)
         return np.array(weights)
 
     def _shares(self, stop: Stop, callers: Stop | None) -> dict[int, NDArray]:
-        """(slots, samples) the share of the calls of *stop* that fails, by cause; *callers* None are outside."""
+        """Return, by cause, the (slots, samples) share of calls to *stop* that fails. *callers* is None if external."""
         shares = defaultdict[int, NDArray](lambda: np.zeros(self.times_s.shape))
         shares[tally.FULL] += stop.is_bounded
         if stop.within or stop.edge is not None:
@@ -222,5 +244,6 @@ class Failures:
 
 
 def _tries(stop: Stop) -> int:
+    """Return how many endpoints a call to *stop* may try: 1, unless an nginx upstream moves on to others."""
     upstream = stop.station.upstream
     return 1 if upstream is None else upstream.tries or max(1, int(stop.endpoints.count.max()))

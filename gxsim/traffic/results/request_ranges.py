@@ -1,4 +1,4 @@
-"""The figures of requests and of ledgers that hang on chance, for the table ``ranges``."""
+"""Extract the request and ledger metrics that vary between runs, for the ``ranges`` table."""
 
 from collections.abc import Mapping
 
@@ -24,45 +24,44 @@ from gxsim.traffic.results.tables import ALL, is_endless
 
 
 def failing_figures(tables: Mapping[str, Table], kind: str) -> Figures:
-    """For how long each object of *kind* fails."""
+    """Return the downtime metrics of the objects of one *kind*, from the ``failing`` table."""
     return {
-        figure: value for figure, value in figures_of({"failing": tables["failing"]}).items() if figure.kind == kind
+        metric: value for metric, value in figures_of({"failing": tables["failing"]}).items() if metric.kind == kind
     }
 
 
 def path_figures(tables: Mapping[str, Table]) -> Figures:
-    """For how long each path fails, the failed requests of each population, and each phase of all requests."""
-    figures = failing_figures(tables, PATH)
+    """Return the downtime of each path, the failed requests of each population, and the metrics of each phase."""
+    metrics = failing_figures(tables, PATH)
     for row in (row for row in tables["paths"].rows() if row["path"] == ALL):
         failed = Figure(USERS, row["population"], FAILED_REQUESTS, "count")
-        figures[failed] = figures.get(failed, 0.0) + row["sent"] - row["answered"]
+        metrics[failed] = metrics.get(failed, 0.0) + row["sent"] - row["answered"]
         if row["population"] == ALL:
-            figures[Figure(PHASE, row["phase"], LASTS)] = row["lasts_s"]
+            metrics[Figure(PHASE, row["phase"], LASTS)] = row["lasts_s"]
             if row["sent"]:
-                figures[Figure(PHASE, row["phase"], NOT_ANSWERED, "percent")] = 100 * (
-                    1 - row["answered"] / row["sent"]
-                )
+                failed_share = 1 - row["answered"] / row["sent"]
+                metrics[Figure(PHASE, row["phase"], NOT_ANSWERED, "percent")] = 100 * failed_share
             if row["p99_s"] is not None and not is_endless(row, "p99"):
-                figures[Figure(PHASE, row["phase"], P99)] = row["p99_s"]
-    return figures
+                metrics[Figure(PHASE, row["phase"], P99)] = row["p99_s"]
+    return metrics
 
 
 def channel_figures(tables: Mapping[str, Table]) -> Figures:
-    """Of each channel: how long it fails, its longest stall, backlog and lag, its latency, and lost commands."""
-    figures = failing_figures(tables, CHANNEL)
+    """Return the downtime, longest stall, peak backlog and lag, commit latency and lost commands of each channel."""
+    metrics = failing_figures(tables, CHANNEL)
 
-    def take(row: Mapping, measure: str, value: float | None, unit: str = "duration") -> None:
+    def keep_max(row: Mapping, name: str, value: float | None, unit: str = "duration") -> None:
         if value is not None:
-            figure = Figure(CHANNEL, row["channel"], measure, unit)
-            figures[figure] = max(float(value), figures.get(figure, 0.0))
+            metric = Figure(CHANNEL, row["channel"], name, unit)
+            metrics[metric] = max(float(value), metrics.get(metric, 0.0))
 
     for row in tables["ledger_pauses"].rows():
-        take(row, STALL, row["to_s"] - row["from_s"] if row["state"] == "stalled" else None)
+        keep_max(row, STALL, row["to_s"] - row["from_s"] if row["state"] == "stalled" else None)
     for row in tables["ledger"].rows():
-        take(row, OUTBOX, row["most_outbox"], "count")
-        take(row, PROJECTOR_LAG, row["projector_lag_s"])
+        keep_max(row, OUTBOX, row["most_outbox"], "count")
+        keep_max(row, PROJECTOR_LAG, row["projector_lag_s"])
     for row in tables["ledger_latency"].rows():
-        take(row, COMMIT_P99, row["p99_s"] if row["latency"] == "created_to_committed" else None)
+        keep_max(row, COMMIT_P99, row["p99_s"] if row["latency"] == "created_to_committed" else None)
     for row in tables["ledger_clients"].rows():
-        take(row, LOST, row["lost"], "count")
-    return figures
+        keep_max(row, LOST, row["lost"], "count")
+    return metrics

@@ -1,4 +1,4 @@
-"""Requests that are answered while their path fails by the dependency graph: after a retry, or after a wait."""
+"""Find paths whose requests succeed, after a retry or a wait, although the dependency graph shows an outage."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from gxsim.util.kernels.uptime import UpTime
 if TYPE_CHECKING:
     from gxsim.traffic.run import Traffic
 
-NEARLY_ALL = 0.9  # chosen: at the ends of an outage some requests are answered in any case
+NEARLY_ALL = 0.9  # assumed: a few requests always succeed at the edges of an outage
 BRIDGED = TableSchema(
     "bridged",
     "Paths that are down in the dependency graph, although over 10% of their requests succeed or none "
@@ -34,15 +34,18 @@ BRIDGED = TableSchema(
 
 
 def bridged_tables(traffic: Traffic, health: Health) -> list[Table]:
-    """The table ``bridged``, if it has a row. Failures of a slot count for the part of it that is in an outage."""
+    """Return a list with the ``bridged`` table, or an empty list if it has no rows.
+
+    A slot that overlaps an outage only partly contributes that part of its requests.
+    """
     plan, slots, tally, rows = traffic.plan, traffic.slots, traffic.tally, []
     paths = {vertex.key: vertex for vertex in health.graph.vertices if vertex.kind == PATH}
     for route, sent, answered in zip(plan.routes, tally.sent, tally.outcomes[:, ANSWERED], strict=True):
         intervals = health.intervals(paths[route.path.name]) if route.path.name in paths else ()
-        if not (outages := [(one.from_s, one.to_s) for one in intervals if one.state == FAILS]):
+        if not (outages := [(interval.from_s, interval.to_s) for interval in intervals if interval.state == FAILS]):
             continue
-        part = np.diff(UpTime(np.array(outages)).worked(slots.edges_s)) / slots.lengths_s
-        during = sent.reshape(-1, len(part)) * part
+        outage_share = np.diff(UpTime(np.array(outages)).worked(slots.edges_s)) / slots.lengths_s
+        during = sent.reshape(-1, len(outage_share)) * outage_share
         failed = round(np.minimum((sent - answered).reshape(during.shape), during).sum())
         if not failed or failed < NEARLY_ALL * round(during.sum()):
             by = " ".join(_bridges(plan, route))
@@ -51,11 +54,14 @@ def bridged_tables(traffic: Traffic, health: Health) -> list[Table]:
 
 
 def _bridges(plan: Plan, route: Route) -> list[str]:
-    """What may answer requests of *route* in an outage. No cache does: the graph needs nothing that is behind one."""
-    stations = [plan.stops[number].station for number in route.stops]
-    callers = [*(one.retries for one in stations), *(users.retries for users in plan.model.populations)]
-    has = {
-        RETRY: route.path.retries > 0 or any(retries and retries.attempts for retries in callers),
-        WAIT: any(one.holds or one.changes for one in stations),
+    """List what can let requests of *route* succeed during an outage: retries, waiting, both or neither.
+
+    Caches are not listed, because the graph does not treat what is behind a cache as a dependency.
+    """
+    stations = [plan.stops[index].station for index in route.stops]
+    retry_policies = [*(station.retries for station in stations), *(users.retries for users in plan.model.populations)]
+    mechanisms = {
+        RETRY: route.path.retries > 0 or any(retries and retries.attempts for retries in retry_policies),
+        WAIT: any(station.holds or station.changes for station in stations),
     }
-    return [word for word, is_so in has.items() if is_so]
+    return [name for name, applies in mechanisms.items() if applies]

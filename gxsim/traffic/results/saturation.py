@@ -1,4 +1,4 @@
-"""The rate of requests at which each step saturates: at which pod, by which limit, and without a node or a cache."""
+"""Report the request rate at which each step saturates, its limiting pod and resource, and its N-1 rate."""
 
 from __future__ import annotations
 
@@ -59,32 +59,35 @@ SATURATION = TableSchema(
 
 
 def saturation_table(traffic: Traffic, overloads: Table) -> Table:
-    """One row per step that has work, the bottleneck first; one that has work only without a cache has the rate inf."""
-    calm_s = min(overloads.columns["from_s"], default=0.0) or math.inf
-    capacities = capacity_of(traffic, at_peak=True, calm_s=calm_s)
+    """Build the ``saturation`` table, with one row per step that has work, the bottleneck first.
+
+    A step that has work only when a cache misses has an infinite rate.
+    """
+    baseline_s = min(overloads.columns["from_s"], default=0.0) or math.inf
+    capacities = capacity_of(traffic, at_peak=True, baseline_s=baseline_s)
     used = np.flatnonzero(np.isfinite(np.minimum(capacities.saturation_rate, capacities.without_caches)))
     in_order = used[np.argsort(capacities.saturation_rate[used], kind="stable")]
-    return SATURATION.table(_row(traffic, capacities, number) for number in in_order.tolist())
+    return SATURATION.table(_row(traffic, capacities, stop_index) for stop_index in in_order.tolist())
 
 
-def _row(traffic: Traffic, capacities: Capacity, number: int) -> dict[str, Any]:
-    stop, node_names = traffic.plan.stops[number], traffic.plan.node_names
-    replicas, replica = stop.endpoints.replicas, int(capacities.replica[number])
-    rate, worst = float(capacities.saturation_rate[number]), int(capacities.worst_node[number])
-    without_cache, shortage = float(capacities.without_caches[number]), capacities.shortages.get(number)
-    later_pods, later_rate = capacities.scaled_up.get(number, (None, None))
+def _row(traffic: Traffic, capacities: Capacity, stop_index: int) -> dict[str, Any]:
+    stop, node_names = traffic.plan.stops[stop_index], traffic.plan.node_names
+    replicas, replica = stop.endpoints.replicas, int(capacities.replica[stop_index])
+    rate, worst = float(capacities.saturation_rate[stop_index]), int(capacities.worst_node[stop_index])
+    without_cache, shortage = float(capacities.without_caches[stop_index]), capacities.shortages.get(stop_index)
+    later_pods, later_rate = capacities.scaled_up.get(stop_index, (None, None))
     peak, *peak_s = traffic.load.peak()
     peak_from_s, peak_to_s = peak_s if len(traffic.load.times_s) > 1 else (None, None)
     average = capacities.rate - peak.sum() + sum(users.rate for users in traffic.plan.model.populations)
     return {
         "step": stop.name,
-        "visits_per_request": float(capacities.visits[number]),
-        "servers": float(capacities.servers[number]),
+        "visits_per_request": float(capacities.visits[stop_index]),
+        "servers": float(capacities.servers[stop_index]),
         "saturation_rate": rate,
         "now_percent": float(100 * average / rate) if rate else math.inf,
         "worst_node": node_names[worst],
-        "rate_without_it": float(capacities.without_it[number]),
-        "bottleneck": number == capacities.bottleneck,
+        "rate_without_it": float(capacities.without_it[stop_index]),
+        "bottleneck": stop_index == capacities.bottleneck,
         "offered_rate": capacities.rate,
         "peak_percent": 100 * capacities.rate / rate if rate else math.inf,
         "peak_from_s": peak_from_s,
@@ -92,8 +95,8 @@ def _row(traffic: Traffic, capacities: Capacity, number: int) -> dict[str, Any]:
         "pod": stop.name_of(replica),
         "node": node_names[replicas.node[replica]],
         "limit": limit_of(stop, replica),
-        "pod_servers": float(capacities.replica_servers[number]),
-        "taken_s": float(capacities.taken_s[number]),
+        "pod_servers": float(capacities.replica_servers[stop_index]),
+        "taken_s": float(capacities.taken_s[stop_index]),
         "rate_without_cache": without_cache if without_cache < rate * (1 - 1e-9) else None,
         "later_pods": later_pods,
         "later_rate": later_rate,
@@ -105,36 +108,37 @@ def _row(traffic: Traffic, capacities: Capacity, number: int) -> dict[str, Any]:
     }
 
 
-def capacity_of(traffic: Traffic, *, at_peak: bool = False, calm_s: float = math.inf) -> Capacity:
-    """What the stops can carry, with the waits and the kept connections of the run before its first fault and *calm_s*.
+def capacity_of(traffic: Traffic, *, at_peak: bool = False, baseline_s: float = math.inf) -> Capacity:
+    """Compute the capacity of each stop from the waits and connections measured before any fault and *baseline_s*.
 
-    Users send their average rates, or *at_peak* those of the moment of the run at which they send most.
+    Users send their average rates, or those at the peak of the run if *at_peak* is set.
     """
-    first = np.flatnonzero((traffic.slots.stretch == traffic.slots.stretch[0]) & (traffic.slots.edges_s[:-1] < calm_s))
+    first = np.flatnonzero(
+        (traffic.slots.stretch == traffic.slots.stretch[0]) & (traffic.slots.edges_s[:-1] < baseline_s)
+    )
     begin_s, end_s = traffic.slots.edges_s[:-1][first], traffic.slots.edges_s[1:][first]
     wait_s, visits = {}, {}
-    for number, stop in enumerate(traffic.plan.stops):
-        station, (sums, _) = stop.station, replica_sums(traffic, number, first)
+    for stop_index, stop in enumerate(traffic.plan.stops):
+        station, (sums, _) = stop.station, replica_sums(traffic, stop_index, first)
         if not sums[VISITS].any():
             continue
-        if (work_done_s(traffic, number, first, station.holds) <= ALWAYS_BUSY * stop.could_s(begin_s, end_s)).all():
-            wait_s[number] = float(sums[WAIT].sum() / sums[VISITS].sum())
+        if (work_done_s(traffic, stop_index, first, station.holds) <= ALWAYS_BUSY * stop.could_s(begin_s, end_s)).all():
+            wait_s[stop_index] = float(sums[WAIT].sum() / sums[VISITS].sum())
         if is_sticky(stop):
-            visits[number] = sums[VISITS]
+            visits[stop_index] = sums[VISITS]
     by_slot = (len(traffic.plan.routes), len(traffic.plan.entry), -1)
     sent, limited = (
         counts.reshape(by_slot) for counts in (traffic.tally.sent, traffic.tally.outcomes[:, RATE_LIMITED])
     )
-    stated = np.array([population.rate for population in traffic.plan.model.populations])
-    rates = np.where(
-        stated > 0, stated, sent[..., first].sum(axis=(0, 2)) / (end_s - begin_s).sum()
-    )  # users who wait state none
+    configured = np.array([population.rate for population in traffic.plan.model.populations])
+    measured_rates = sent[..., first].sum(axis=(0, 2)) / (end_s - begin_s).sum()
+    rates = np.where(configured > 0, configured, measured_rates)  # closed-loop users have no configured rate
     if at_peak and len(traffic.load.times_s) > 1:
         peak, from_s, to_s = traffic.load.peak()
         rates = np.where([bool(users.users) for users in traffic.plan.model.populations], rates, peak)
         first = np.flatnonzero((traffic.slots.edges_s[:-1] < to_s) & (traffic.slots.edges_s[1:] > from_s))
     elif at_peak:
-        rates = np.where(stated > 0, traffic.load.rates[0], rates)
+        rates = np.where(configured > 0, traffic.load.rates[0], rates)
     sent, limited = (counts[..., first].sum(axis=(1, 2)) for counts in (sent, limited))
     admitted = dict(enumerate((1 - limited / sent.clip(min=1)).tolist()))
     return capacity(traffic.plan, Measured(rates=rates, wait_s=wait_s, visits=visits, admitted=admitted))

@@ -1,4 +1,4 @@
-"""What it costs that callers know late, or keep what they have: requests that fail, and pods that stay idle."""
+"""Build the ``callers`` table: failures from stale endpoints and traffic policies, and idle pods."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
 STOPPING, NO_POD_AT_ENTRY, NO_POD_AT_CALLER = "stopping pods", "externalTrafficPolicy", "internalTrafficPolicy"
 KEPT, AFFINITY, NOT_READY = "kept connections", "sessionAffinity", "publishNotReadyAddresses"
-ON_THE_WAY_S = 1.0  # chosen: requests are counted by when they were sent, and reach a step up to so much later
-IDLE_SHARE, FEWEST_VISITS = 0.05, 20  # chosen: a pod is idle below this share of the mean, if that is so many visits
+ON_THE_WAY_S = 1.0  # assumed: requests are counted when sent, and reach a step up to this much later
+IDLE_SHARE, FEWEST_VISITS = 0.05, 20  # assumed: a pod below this share of the mean is idle, given enough visits
 CALLERS = TableSchema(
     "callers",
     "Requests that fail because of stale endpoints, unready pods or a Local traffic policy, and pods that "
@@ -46,18 +46,19 @@ CALLERS = TableSchema(
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
-Key = tuple[int, str]  # a stop and a cause
+Key = tuple[int, str]  # stop index and cause
 
 
 def caller_tables(traffic: Traffic, state: ClusterState) -> list[Table]:
-    """The table ``callers``, if it has a row."""
+    """Return a list with the ``callers`` table, or an empty list if it has no rows."""
     rows = [*_failures(traffic, state), *_idle_pods(traffic, state)]
     return [CALLERS.table(rows)] if rows else []
 
 
 def _failures(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]]:
+    """Yield a row per stop and cause. Refused and timed-out requests are shared in proportion to exposure time."""
     plan, edges_s = traffic.plan, traffic.slots.edges_s
-    requests, places = dict[Key, float](), dict[Key, set[int]]()
+    requests, locations = dict[Key, float](), dict[Key, set[int]]()
     for route, outcomes in zip(plan.routes, traffic.tally.outcomes, strict=True):
         for population, failed in enumerate(np.split(outcomes, len(plan.model.populations), axis=1)):
             for code, outcome in ((REFUSED, DEAD_POD), (SILENT, DEAD_NODE)):
@@ -65,25 +66,26 @@ def _failures(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]]
                     continue
                 exposures = list(_exposures(plan, route, population, code, edges_s))
                 total_s = sum(exposed_s for _, exposed_s, _ in exposures)
-                for key, exposed_s, where in exposures:
+                for key, exposed_s, indices in exposures:
                     if key[1] and (count := failed[outcome] @ (exposed_s / np.maximum(total_s, 1e-12))):
                         requests[key] = requests.get(key, 0.0) + count
-                        places.setdefault(key, set()).update(where)
-    for (number, cause), count in requests.items():
+                        locations.setdefault(key, set()).update(indices)
+    for (stop_index, cause), count in requests.items():
         if round(count):
-            yield _row(traffic, state, (number, cause), round(count), sorted(places[number, cause]))
+            yield _row(traffic, state, (stop_index, cause), round(count), sorted(locations[stop_index, cause]))
 
 
 def _exposures(
     plan: Plan, route: Route, population: int, code: int, edges_s: NDArray
 ) -> Iterator[tuple[Key, NDArray, list[int]]]:
-    """By stop and cause, which is empty for any other: (slots,) for how long calls find *code*, and at which places.
+    """Yield ((stop, cause), seconds per slot, locations) for the calls of *route* that meet the target *code*.
 
-    Time counts by the share of calls that find it. Places are the owners that refuse, or the nodes that drop.
+    The seconds are weighted by the share of calls affected. The cause is empty for failures that this table does not
+    explain. Locations are the indices of the pods that refuse connections or of the nodes that drop packets.
     """
     entry = answers(plan, population)
-    for step, number in enumerate(route.stops):
-        stop, external = plan.stops[number], is_external(plan, route, step)
+    for step, stop_index in enumerate(route.stops):
+        stop, external = plan.stops[stop_index], is_external(plan, route, step)
         if stop.edge is not None or stop.within:
             continue
         endpoints = stop.endpoints.for_callers(external=external)
@@ -92,25 +94,30 @@ def _exposures(
         epoch = np.searchsorted(endpoints.times_s, grid, side="right") - 1
         calls = _calls_by_node(len(plan.node_names), grid, entry, callers)
         views = [(side.nodes, view) for side, view in endpoints.views] or [(np.arange(calls.shape[1]), endpoints)]
-        cause = STOPPING if code == REFUSED else NO_POD_AT_ENTRY if external else NO_POD_AT_CALLER
-        if code == REFUSED and stop.service is not None and stop.service.publish_not_ready_addresses:
+        if code != REFUSED:
+            cause = NO_POD_AT_ENTRY if external else NO_POD_AT_CALLER
+        elif stop.service is not None and stop.service.publish_not_ready_addresses:
             cause = NOT_READY
+        else:
+            cause = STOPPING
         for nodes, view in views:
-            each = calls[:, nodes].sum(axis=1, keepdims=True) / np.maximum(view.count[epoch, None], 1)
-            shares, owner = each * (view.target[epoch, :-1] == code), view.owner[epoch]
+            per_endpoint = calls[:, nodes].sum(axis=1, keepdims=True) / np.maximum(view.count[epoch, None], 1)
+            shares, owner = per_endpoint * (view.target[epoch, :-1] == code), view.owner[epoch]
             if code == REFUSED:
-                is_meant = np.take_along_axis(view.stopping[epoch], owner, axis=1) | (cause == NOT_READY)
-                where = owner[is_meant & (shares > 0)]
+                is_explained = np.take_along_axis(view.stopping[epoch], owner, axis=1) | (cause == NOT_READY)
+                locations = owner[is_explained & (shares > 0)]
             else:
-                is_meant = view.dropped[epoch, None]
-                where = nodes[calls[view.dropped[epoch]][:, nodes].any(axis=0)]
-            yield (number, cause), _by_slot(grid, (shares * is_meant).sum(axis=1), edges_s), where.tolist()
-            yield (number, ""), _by_slot(grid, (shares * ~is_meant).sum(axis=1), edges_s), []
+                is_explained = view.dropped[epoch, None]
+                locations = nodes[calls[view.dropped[epoch]][:, nodes].any(axis=0)]
+            yield (stop_index, cause), _by_slot(grid, (shares * is_explained).sum(axis=1), edges_s), locations.tolist()
+            yield (stop_index, ""), _by_slot(grid, (shares * ~is_explained).sum(axis=1), edges_s), []
 
 
-def _calls_by_node(nodes: int, grid: NDArray, entry: tuple[NDArray, NDArray], callers: Endpoints | None) -> NDArray:
-    """(times, nodes) the share of calls from each node: that of the *entry*, or those of the pods of *callers*."""
-    calls = np.zeros((len(grid), nodes))
+def _calls_by_node(
+    node_count: int, grid: NDArray, entry: tuple[NDArray, NDArray], callers: Endpoints | None
+) -> NDArray:
+    """Return the (times, nodes) share of calls from each node: by the pods of *callers*, or from *entry* if None."""
+    calls = np.zeros((len(grid), node_count))
     if callers is None:
         calls[np.arange(len(grid)), at(*entry, grid)] = 1.0
         return calls
@@ -122,22 +129,22 @@ def _calls_by_node(nodes: int, grid: NDArray, entry: tuple[NDArray, NDArray], ca
 
 
 def _by_slot(grid: NDArray, share: NDArray, edges_s: NDArray) -> NDArray:
-    """(slots,) the integral of *share*, which holds from each time of *grid* on, over what requests of a slot meet."""
+    """Integrate the step function *share* over each slot, extended by the time that its requests are in transit."""
     times_s = np.append(grid, max(grid[-1], edges_s[-1]) + ON_THE_WAY_S)
     integral_s = np.append(0.0, np.cumsum(share * np.diff(times_s)))
     return np.interp(edges_s[1:] + ON_THE_WAY_S, times_s, integral_s) - np.interp(edges_s[:-1], times_s, integral_s)
 
 
 def _idle_pods(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]]:
-    """Pods that came or came back in the run, are ready at its end, and have had next to none of the visits since."""
+    """Yield a row per stop whose new or recovered pods are ready at the end, but have received almost no visits."""
     edges_s = traffic.slots.edges_s
-    for number, stop in enumerate(traffic.plan.stops):
+    for stop_index, stop in enumerate(traffic.plan.stops):
         endpoints, replicas = stop.endpoints, stop.endpoints.replicas
         if not stop.station.connections or stop.service is None or endpoints.policy != ANYWHERE or endpoints.outside:
             continue
         targets = endpoints.target[np.searchsorted(endpoints.times_s, edges_s[-1], side="right") - 1]
         ready = targets[targets >= 0]
-        visits = traffic.tally.replicas[number][VISITS, ready]
+        visits = traffic.tally.replicas[stop_index][VISITS, ready]
         slot_s = np.tile(edges_s[:-1], len(traffic.plan.model.populations))
         idle = []
         for row, replica in enumerate(ready.tolist()):
@@ -151,34 +158,44 @@ def _idle_pods(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]
         if idle:
             cause = AFFINITY if stop.service.session_affinity == "ClientIP" else KEPT
             new_pods = sum(np.count_nonzero(replicas.owner == owner) == 1 for owner in idle)
-            yield _row(traffic, state, (number, cause), 0, idle) | {"new_pods": int(new_pods)}
+            yield _row(traffic, state, (stop_index, cause), 0, idle) | {"new_pods": int(new_pods)}
 
 
-def _row(traffic: Traffic, state: ClusterState, key: Key, requests: int, where: list[int]) -> dict[str, Any]:
-    plan, (number, cause) = traffic.plan, key
-    stop = plan.stops[number]
+def _row(traffic: Traffic, state: ClusterState, key: Key, requests: int, locations: list[int]) -> dict[str, Any]:
+    """Build the row for one stop and cause.
+
+    *locations* are node rows for traffic policies, and otherwise pod owners.
+    """
+    plan, (stop_index, cause) = traffic.plan, key
+    stop = plan.stops[stop_index]
     replicas = stop.endpoints.replicas
     names = plan.node_names if cause in (NO_POD_AT_ENTRY, NO_POD_AT_CALLER) else replicas.names
-    pods = (replicas.pod[np.isin(replicas.owner, where)] if cause in (STOPPING, NOT_READY) else replicas.pod).tolist()
+    pods = (
+        replicas.pod[np.isin(replicas.owner, locations)] if cause in (STOPPING, NOT_READY) else replicas.pod
+    ).tolist()
     templates = [state.templates[state.pod_template[pod]] for pod in pods]
-    serving = [(stop.service.container_in(one), one) for one in templates] if stop.service is not None else []
-    first, its_template = min(serving, key=lambda pair: pair[0].listens_for_s, default=(None, None))
+    serving = (
+        [(stop.service.container_in(template), template) for template in templates] if stop.service is not None else []
+    )
+    container, container_template = min(serving, key=lambda pair: pair[0].listens_for_s, default=(None, None))
     return {
         "step": stop.name,
         "cause": cause,
         "requests": requests,
         "requests_percent": 100 * requests / int(traffic.tally.sent.sum()),
-        "where": " ".join(dict.fromkeys(names[place] for place in where)),
+        "where": " ".join(dict.fromkeys(names[index] for index in locations)),
         "delay_s": _delay_s(plan, key),
-        "pre_stop_s": first.listens_for_s if first else None,
+        "pre_stop_s": container.listens_for_s if container else None,
         "grace_s": min((template.termination_grace_period_s for template in templates), default=None),
-        "container": first.name if first and its_template and len(its_template.containers) > 1 else "",
+        "container": container.name
+        if container and container_template and len(container_template.containers) > 1
+        else "",
         "new_pods": None,
     }
 
 
 def _delay_s(plan: Plan, key: Key) -> float | None:
-    """How long after a pod's deletion calls go elsewhere at the latest; None where they never do."""
+    """Return the longest time from a pod's deletion until calls go elsewhere, or None if they never do."""
     stop, cause = plan.stops[key[0]], key[1]
     if cause == STOPPING:
         return stop.delay_s

@@ -1,4 +1,4 @@
-"""What users feel: tables of the traffic by path, region and phase, by step, station and node, and over time."""
+"""Build the traffic tables: success and latency by path, population and phase, and load by step, node and time."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ if TYPE_CHECKING:
 
 ALL = "all"
 QUANTILES = {"p50": 0.5, "p90": 0.9, "p95": 0.95, "p99": 0.99, "p99_9": 0.999}
-BATCHES = 8  # of a phase: neighbours in time are not independent, batches nearly are
+BATCHES = 8  # per phase: consecutive requests are correlated, but batch means are nearly independent
 T_975 = 2.365  # Student's t for BATCHES - 1 degrees of freedom
-FEWEST_BEYOND = 100  # observations above a quantile; with fewer it is noise
+FEWEST_BEYOND = 100  # observations above a quantile; with fewer, the estimate is noise
 
-FAILURES = {  # causes, by the columns that count them
+FAILURES = {  # description of each cause, keyed by its column
     "edge_down": "entry node unreachable",
     "rate_limited": "rate limited",
     "no_endpoint": "no ready endpoint",
@@ -200,7 +200,7 @@ LOAD_LATENCY = TableSchema(
 
 
 def tables_of(traffic: Traffic, state: ClusterState, *, shown: Traffic | None = None) -> list[Table]:
-    """The tables of a *traffic* that has been run; sums over paths are of those of *shown*, if it has only some."""
+    """Build all tables of a simulated *traffic*. If *shown* is given, the tables by path cover only its routes."""
     overloads = Overloads(traffic)
     queues, overloaded = growing_queues(overloads), overloads.table()
     return [
@@ -222,7 +222,7 @@ def tables_of(traffic: Traffic, state: ClusterState, *, shown: Traffic | None = 
 
 
 def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
-    """One row per path, population and phase: rate, success, failures by cause, quantiles with their intervals."""
+    """Build the ``paths`` table: rate, failures by cause and latency quantiles by path, population and phase."""
     rows, queued = [], in_endless_queues(traffic, queues)
     for path, population, outcomes, histogram, latency_s in _groups(traffic):
         attempts, waiting = _attempts(traffic, population), _of_group(traffic, queued, path, population)
@@ -254,45 +254,52 @@ def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
     return PATHS.table(rows)
 
 
-def is_endless(phase: Mapping[str, Any], name: str) -> bool:
-    """Whether the quantile *name* of a row of ``paths`` tells of a queue that keeps growing; with p99 all do."""
-    return bool(phase["endless_queue_percent"] > 100 * (1 - max(QUANTILES[name], QUANTILES["p99"])))
+def is_endless(row: Mapping[str, Any], name: str) -> bool:
+    """Return True if an endlessly growing queue distorts the quantile *name* in a row of the ``paths`` table.
+
+    Quantiles below p99 count as distorted whenever p99 is.
+    """
+    return bool(row["endless_queue_percent"] > 100 * (1 - max(QUANTILES[name], QUANTILES["p99"])))
 
 
 def _of_group(traffic: Traffic, counts: NDArray, path: str, population: str) -> NDArray:
-    """(slots,) the sum of *counts* (routes, populations, slots) for a path and a population, or all of them."""
+    """Sum *counts* (routes, populations, slots) by slot for one path and one population. Either may be ``ALL``."""
     routes = [path in (ALL, route.path.name) for route in traffic.plan.routes]
-    users = [population in (ALL, one.name) for one in traffic.plan.model.populations]
+    users = [population in (ALL, candidate.name) for candidate in traffic.plan.model.populations]
     return counts[routes][:, users].sum(axis=(0, 1))
 
 
 def _attempts(traffic: Traffic, population: str) -> NDArray:
-    """(slots,) requests sent in each, those sent again too."""
+    """Return the requests, including retries, that a population (or ``ALL``) sends in each slot."""
     attempts = traffic.tally.attempts.reshape(-1, len(traffic.slots.phase))
-    names = [p.name for p in traffic.plan.model.populations]
+    names = [users.name for users in traffic.plan.model.populations]
     return attempts[names.index(population)] if population in names else attempts.sum(axis=0)
 
 
 def _groups(traffic: Traffic) -> Iterator[tuple[str, str, NDArray, NDArray, NDArray]]:
-    """Path, population, outcomes (causes, slots), histogram (slots, bins) and latencies (slots); sums come last."""
+    """Yield the path and population names, outcomes (causes, slots), histogram (slots, bins) and latency sum per slot.
+
+    The totals over all paths come last.
+    """
     tally, slots = traffic.tally, len(traffic.slots.phase)
     populations = [population.name for population in traffic.plan.model.populations]
     shape = (len(populations), slots)
-    everything: list[NDArray] = [np.zeros(()), np.zeros(()), np.zeros(())]
-    for number, route in enumerate(traffic.plan.routes):
+    totals: list[NDArray] = [np.zeros(()), np.zeros(()), np.zeros(())]
+    for route_index, route in enumerate(traffic.plan.routes):
         parts = [
-            np.moveaxis(tally.outcomes[number].reshape(-1, *shape), 1, 0),
-            tally.histograms[number].reshape(*shape, -1),
-            tally.latency_s[number].reshape(shape),
+            np.moveaxis(tally.outcomes[route_index].reshape(-1, *shape), 1, 0),
+            tally.histograms[route_index].reshape(*shape, -1),
+            tally.latency_s[route_index].reshape(shape),
         ]
-        everything = [total + part for total, part in zip(everything, parts, strict=True)]
+        totals = [total + part for total, part in zip(totals, parts, strict=True)]
         yield from _by_population(route.path.name, populations, parts)
-    yield from _by_population(ALL, populations, everything)
+    yield from _by_population(ALL, populations, totals)
 
 
 def _by_population(
     path: str, populations: list[str], parts: list[NDArray]
 ) -> Iterator[tuple[str, str, NDArray, NDArray, NDArray]]:
+    """Yield the three *parts* for each population, followed by their sums if there are several populations."""
     for index, name in enumerate(populations):
         yield path, name, parts[0][index], parts[1][index], parts[2][index]
     if len(populations) > 1:
@@ -304,11 +311,12 @@ def _phases(traffic: Traffic) -> Iterator[tuple[int, NDArray]]:
 
 
 def _phases_of_users(traffic: Traffic, outcomes: NDArray) -> NDArray:
-    """(slots,) the phases of requests with these *outcomes* (causes, slots)."""
+    """Return the phase of each slot, including ``stopped``, for requests with these *outcomes* (causes, slots)."""
     return with_stops(traffic.slots, sent=outcomes.sum(axis=0), answered=outcomes[ANSWERED])
 
 
 def _slots_by_phase(phases: NDArray) -> Iterator[tuple[int, NDArray]]:
+    """Yield each phase that occurs in *phases* (slots,) with its slot indices, in display order."""
     for phase in IN_ORDER:
         slots = np.flatnonzero(phases == phase)
         if len(slots):
@@ -316,7 +324,10 @@ def _slots_by_phase(phases: NDArray) -> Iterator[tuple[int, NDArray]]:
 
 
 def _splits(traffic: Traffic, slots: NDArray) -> int | list[int]:
-    """Where *slots* are split into batches: by their number, or by time where changes of the load make them uneven."""
+    """Return the ``np.array_split`` argument that divides *slots* into batches.
+
+    This is a count, or indices that give equal durations if load changes make the slots uneven.
+    """
     if not len(traffic.load.steep):
         return BATCHES
     lengths_s = traffic.slots.lengths_s[slots]
@@ -325,7 +336,7 @@ def _splits(traffic: Traffic, slots: NDArray) -> int | list[int]:
 
 
 def _share(outcomes: NDArray, splits: int | list[int]) -> list[float | None]:
-    """Percent answered of outcomes (causes, slots), and the ends of its interval."""
+    """Return the success percentage of *outcomes* (causes, slots) and its 95% confidence bounds; None where unknown."""
     sent = outcomes.sum()
     if sent == 0:
         return [None, None, None]
@@ -333,13 +344,13 @@ def _share(outcomes: NDArray, splits: int | list[int]) -> list[float | None]:
     batches = [part.sum(axis=1) for part in np.array_split(outcomes, splits, axis=1)]
     if min(batch.sum() for batch in batches) == 0:
         return [percent, None, None]
-    each = np.array([100 * batch[ANSWERED] / batch.sum() for batch in batches])
-    half = T_975 * each.std(ddof=1) / math.sqrt(BATCHES)
-    return [percent, max(0.0, percent - half), min(100.0, percent + half)]
+    batch_percent = np.array([100 * batch[ANSWERED] / batch.sum() for batch in batches])
+    half_width = T_975 * batch_percent.std(ddof=1) / math.sqrt(BATCHES)
+    return [percent, max(0.0, percent - half_width), min(100.0, percent + half_width)]
 
 
 def _interval(histogram: NDArray, probability: float, splits: int | list[int] = BATCHES) -> list[float | None]:
-    """A quantile of histograms (slots, bins) and the ends of its interval."""
+    """Return a quantile of *histogram* (slots, bins) and its 95% confidence bounds; None where samples are too few."""
     pooled = histogram.sum(axis=0)
     if pooled.sum() * (1 - probability) < FEWEST_BEYOND:
         return [None, None, None]
@@ -347,21 +358,21 @@ def _interval(histogram: NDArray, probability: float, splits: int | list[int] = 
     batches = np.array([part.sum(axis=0) for part in np.array_split(histogram, splits)])
     if (batches.sum(axis=1) * (1 - probability)).min() < FEWEST_BEYOND / (2 * BATCHES):
         return [value, None, None]
-    half = T_975 * quantile(batches, probability).std(ddof=1) / math.sqrt(BATCHES)
-    return [value, max(0.0, value - half), value + half]
+    half_width = T_975 * quantile(batches, probability).std(ddof=1) / math.sqrt(BATCHES)
+    return [value, max(0.0, value - half_width), value + half_width]
 
 
 def waterfall_table(traffic: Traffic) -> Table:
-    """One row per path, population, phase and step: mean travel, wait and service of a visit."""
+    """Build the ``waterfall`` table: mean network, queueing and service time by path, population, phase and step."""
     rows = []
     populations = [population.name for population in traffic.plan.model.populations]
     shape = (len(populations), len(traffic.slots.phase))
-    for number, route in enumerate(traffic.plan.routes):
-        answered = traffic.tally.outcomes[number, ANSWERED].reshape(shape)
-        answers = traffic.tally.answers[number].reshape(shape)
+    for route_index, route in enumerate(traffic.plan.routes):
+        answered = traffic.tally.outcomes[route_index, ANSWERED].reshape(shape)
+        answers = traffic.tally.answers[route_index].reshape(shape)
         for phase, slots in _phases(traffic):
             for name, index in _each(populations):
-                for step, sums in zip(route.steps, traffic.tally.steps[number], strict=True):
+                for step, sums in zip(route.steps, traffic.tally.steps[route_index], strict=True):
                     visits, *times = sums.reshape(4, *shape)[:, index][:, :, slots].sum(axis=(1, 2))
                     if visits:
                         travel_s, wait_s, service_s = (float(time / visits) for time in times)
@@ -394,53 +405,58 @@ def waterfall_table(traffic: Traffic) -> Table:
 
 
 def _each(populations: list[str]) -> list[tuple[str, slice]]:
-    each = [(name, slice(index, index + 1)) for index, name in enumerate(populations)]
-    return each if len(each) == 1 else [*each, (ALL, slice(None))]
+    """Return the name and slice of each population, followed by ``ALL`` if there are several."""
+    slices = [(name, slice(index, index + 1)) for index, name in enumerate(populations)]
+    return slices if len(slices) == 1 else [*slices, (ALL, slice(None))]
 
 
 # ---- stations and nodes ---------------------------------------------------------------------------------------------
 
 
 def station_table(traffic: Traffic) -> Table:
-    """One row per step and phase: visits, utilisation, waits beside theory, and how unevenly its pods are used."""
-    rows, has_waiting = [], any(population.users for population in traffic.plan.model.populations)
-    for number, stop in enumerate(traffic.plan.stops):
+    """Build the ``stations`` table: visits, utilisation, imbalance and waits, by step and phase."""
+    rows, is_closed_loop = [], any(population.users for population in traffic.plan.model.populations)
+    for stop_index, stop in enumerate(traffic.plan.stops):
         station = stop.station
         for phase, slots in _phases(traffic):
-            sums, alive_s = replica_sums(traffic, number, slots)
-            could_s = stop.could_s(traffic.slots.edges_s[:-1][slots], traffic.slots.edges_s[1:][slots])
+            sums, alive_s = replica_sums(traffic, stop_index, slots)
+            capacity_s = stop.could_s(traffic.slots.edges_s[:-1][slots], traffic.slots.edges_s[1:][slots])
             visits, lasts_s = sums[VISITS], float(traffic.slots.lengths_s[slots].sum())
-            busy_s = work_done_s(traffic, number, slots, taken=station.holds)
+            busy_s = work_done_s(traffic, stop_index, slots, taken=station.holds)
             live = alive_s > 0
             unserved, unlisted = (
-                float(counts[number].reshape(len(traffic.plan.entry), -1)[:, slots].sum() / lasts_s)
+                float(counts[stop_index].reshape(len(traffic.plan.entry), -1)[:, slots].sum() / lasts_s)
                 for counts in (traffic.tally.unserved, traffic.tally.unlisted)
             )
             calls: dict[str, Any] = {"step": stop.name, "phase": PHASES[phase]}
             calls |= {"unserved_per_second": unserved, "no_endpoint_per_second": unlisted}
             if not visits[live].any():
-                rows += [NO_VISITS | calls | {"pods": int(live.sum())}] if unserved else []
+                if unserved:
+                    rows.append(NO_VISITS | calls | {"pods": int(live.sum())})
                 continue
-            use = busy_s[live] / np.maximum(could_s[live], np.finfo(float).tiny)
+            utilisation = busy_s[live] / np.maximum(capacity_s[live], np.finfo(float).tiny)
             rates = visits[live] / alive_s[live]
             theory = [
-                mean_wait(station.servers, arrival_rate=r, service_time_s=station.service_time_s, scv=station.scv)
-                for r in rates
+                mean_wait(station.servers, arrival_rate=rate, service_time_s=station.service_time_s, scv=station.scv)
+                for rate in rates
             ]
             expected_s = (
                 float(np.average(theory, weights=visits[live]))
-                if station.distribution == "auto" and stop.cores is None and _queues_simply(station) and not has_waiting
+                if station.distribution == "auto"
+                and stop.cores is None
+                and _queues_simply(station)
+                and not is_closed_loop
                 else None
             )
-            servers = round(float(could_s.sum() / alive_s.sum()), 9)
+            servers = round(float(capacity_s.sum() / alive_s.sum()), 9)
             rows.append(
                 {
                     **calls,
                     "pods": max(1, round(float(alive_s.sum()) / lasts_s)),
                     "servers_per_pod": servers,
                     "visits_per_second": float(visits.sum() / lasts_s),
-                    "utilisation_percent": 100 * float(busy_s.sum() / could_s.sum()),
-                    "busiest_percent": 100 * float(use.max()),
+                    "utilisation_percent": 100 * float(busy_s.sum() / capacity_s.sum()),
+                    "busiest_percent": 100 * float(utilisation.max()),
                     "busiest_over_mean": float(rates.max() / rates.mean()),
                     "wait_s": float(sums[WAIT].sum() / visits.sum()),
                     "theory_wait_s": expected_s,
@@ -450,25 +466,25 @@ def station_table(traffic: Traffic) -> Table:
 
 
 def _queues_simply(station: Station) -> bool:
-    """Whether each pod is a station of textbooks: Poisson arrivals, first come first served, nothing that changes."""
+    """Return True if queueing formulas apply to *station*: Poisson arrivals, an unbounded FIFO queue and no changes."""
     return not (station.holds or station.changes or station.upstream or station.places)
 
 
 def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table:
-    """One row per node and phase: cores that requests keep busy, beside what the node has and what is documented."""
+    """Build the ``traffic_nodes`` table: cores busy with requests by node and phase, beside the documented usage."""
     documented = {entry.node: entry.cpu_milli / 1000 for entry in traffic.plan.model.node_usage}
     rows = []
     for phase, slots in _phases(traffic):
         lasts_s = float(traffic.slots.lengths_s[slots].sum())
         busy_s, visits = np.zeros(len(state.nodes)), np.zeros(len(state.nodes))
-        for number, stop in enumerate(traffic.plan.stops):
-            sums, _ = replica_sums(traffic, number, slots)
-            done_s = work_done_s(traffic, number, slots)
+        for stop_index, stop in enumerate(traffic.plan.stops):
+            sums, _ = replica_sums(traffic, stop_index, slots)
+            done_s = work_done_s(traffic, stop_index, slots)
             busy_s += np.bincount(stop.endpoints.replicas.node, done_s, len(state.nodes))
             visits += np.bincount(stop.endpoints.replicas.node, sums[VISITS], len(state.nodes))
         for index, node in enumerate(state.nodes):
             cores = state.allocatable[index, CPU] / 1000
-            stated = documented.get(node.name)
+            documented_cores = documented.get(node.name)
             rows.append(
                 {
                     "node": node.name,
@@ -477,7 +493,9 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table:
                     "busy_cores": float(busy_s[index] / lasts_s),
                     "cores": float(cores),
                     "busy_percent": float(100 * busy_s[index] / lasts_s / cores) if cores else None,
-                    "documented_percent": 100 * stated / cores if stated is not None and cores else None,
+                    "documented_percent": 100 * documented_cores / cores
+                    if documented_cores is not None and cores
+                    else None,
                 }
             )
     return TRAFFIC_NODES.table(rows)
@@ -487,7 +505,7 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table:
 
 
 def curve_table(traffic: Traffic) -> Table:
-    """One row per slot of time and population: rate, success and latency, for curves across a failure."""
+    """Build the ``traffic_over_time`` table: rate, success and latency by population and slot."""
     edges_s, lengths_s = traffic.slots.edges_s, traffic.slots.lengths_s
     rows = []
     for path, population, outcomes, histogram, _ in _groups(traffic):
@@ -507,7 +525,7 @@ def curve_table(traffic: Traffic) -> Table:
                 "answered_percent": 100 * float(outcomes[ANSWERED, slot]) / sent if sent else None,
             }
             for name, probability in QUANTILES.items():
-                enough = counts[slot] * (1 - probability) >= 10  # a point of a curve, not an answer
+                enough = counts[slot] * (1 - probability) >= 10  # a lower bar than for reported quantiles
                 row[f"{name}_s"] = float(values[name][slot]) if enough else None
             rows.append(row)
     return TRAFFIC_OVER_TIME.table(rows)
@@ -517,7 +535,7 @@ def curve_table(traffic: Traffic) -> Table:
 
 
 def compared_table(runs: Mapping[str, Traffic]) -> Table:
-    """One row per path and population: p50 and p99 of the first phase under each name."""
+    """Build the ``delays`` table: p50 and p99 of the first phase of the named *runs*, by path and population."""
     latencies: dict[tuple[str, str], dict[str, float | None]] = {}
     for name, traffic in runs.items():
         slots = np.flatnonzero(traffic.slots.phase == traffic.slots.phase[0])
@@ -533,7 +551,7 @@ def compared_table(runs: Mapping[str, Traffic]) -> Table:
 
 
 def sweep_table(curve: Sequence[tuple[float, Traffic]], saturation_rate: float) -> Table:
-    """One row per level of load: rate, its share of saturation, and latency of all answers."""
+    """Build the ``load_latency`` table from the (rate, traffic) pairs of a load *curve*."""
     rows = []
     for rate, traffic in curve:
         _, _, outcomes, histogram, latency_s = list(_groups(traffic))[-1]

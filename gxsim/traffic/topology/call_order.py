@@ -1,4 +1,4 @@
-"""The calls of one request in the order in which they are made: who makes each, and how often."""
+"""Expand a request path into its calls in order, including repeated steps and the queries of DNS lookups."""
 
 from collections.abc import Mapping
 
@@ -9,14 +9,17 @@ from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.health import Health
 
-# The resolv.conf of a pod that asks the cluster's DNS (generateSearchesForDNSClusterFirst and defaultDNSOptions in
-# pkg/kubelet/network/dns/dns.go). The node's own search domains follow these; no object tells them.
+# The resolv.conf of a pod that uses cluster DNS (generateSearchesForDNSClusterFirst and defaultDNSOptions in
+# pkg/kubelet/network/dns/dns.go). The node's search domains would follow these, but no API object reveals them.
 NDOTS, SEARCHED = 5, ("{}.svc.cluster.local", "svc.cluster.local", "cluster.local")
-OWN_NDOTS = 1  # with dnsPolicy None: resolv.conf(5)
+OWN_NDOTS = 1  # the default of resolv.conf(5), which applies with dnsPolicy None
 
 
 def calls_of(path: Path, health: Health) -> list[Call]:
-    """The calls of *path*, each before those that it makes; raises ScenarioError where they are too many."""
+    """List the calls of one request on *path*, depth first.
+
+    Raise ScenarioError if there are too many, or if the path has a ``lookup`` but no DNS step.
+    """
     listed, calls = path.calls(), list[Call]()
 
     def make(position: int, caller: int) -> None:
@@ -38,7 +41,7 @@ def calls_of(path: Path, health: Health) -> list[Call]:
 
 
 def _queries(path: Path, call: Call, listed: list[Call], health: Health) -> int:
-    """How many queries the one lookup *call* is; 1 for any other call."""
+    """Return the number of DNS queries that *call* stands for, or 1 if it is not a lookup."""
     if not path.lookup or call.step not in DNS_SERVICES or call.caller == USER:
         return 1
     state, pods = health.timeline.state, health.own.pods(service_vertex(listed[call.caller].step))
@@ -48,19 +51,20 @@ def _queries(path: Path, call: Call, listed: list[Call], health: Health) -> int:
 
 
 def names_asked(name: str, template: PodTemplate, services: Mapping[str, object]) -> int:
-    """How many names a pod of *template* asks for until *name* resolves, by resolv.conf(5).
+    """Count the DNS queries that a pod of *template* sends until *name* resolves, following resolv.conf(5).
 
-    A name with fewer dots than ``ndots`` is first tried in each search domain. One that is no Service's resolves as it
-    is written.
+    A name with fewer dots than ``ndots`` is tried in each search domain first. A name that matches none of *services*
+    resolves as written.
     """
     spec = template.manifest.get("spec") or {}
-    config, has_own = spec.get("dnsConfig") or {}, spec.get("dnsPolicy") == "None"
-    stated = [str(option.get("value")) for option in config.get("options") or () if option.get("name") == "ndots"]
-    ndots = int(stated[-1]) if stated and stated[-1].isdecimal() else OWN_NDOTS if has_own else NDOTS
-    domains = [] if has_own else [domain.format(template.namespace) for domain in SEARCHED]
+    config, is_custom = spec.get("dnsConfig") or {}, spec.get("dnsPolicy") == "None"
+    configured = [str(option.get("value")) for option in config.get("options") or () if option.get("name") == "ndots"]
+    default_ndots = OWN_NDOTS if is_custom else NDOTS
+    ndots = int(configured[-1]) if configured and configured[-1].isdecimal() else default_ndots
+    domains = [] if is_custom else [domain.format(template.namespace) for domain in SEARCHED]
     searched = [f"{name}.{domain}" for domain in dict.fromkeys([*domains, *(config.get("searches") or ())])]
     if name.endswith("."):
         return 1
-    asked = [name, *searched] if name.count(".") >= ndots else [*searched, name]
-    known = {"{1}.{0}.svc.cluster.local".format(*key.split("/")) for key in services}
-    return 1 + next((place for place, one in enumerate(asked) if one in known), asked.index(name))
+    queries = [name, *searched] if name.count(".") >= ndots else [*searched, name]
+    service_names = {"{1}.{0}.svc.cluster.local".format(*key.split("/")) for key in services}
+    return 1 + next((index for index, query in enumerate(queries) if query in service_names), queries.index(name))

@@ -1,4 +1,4 @@
-"""What the model says happens to the pods of a station: pauses, crashes, other numbers of servers."""
+"""Schedule the pauses, crashes and capacity changes that the Model configures for the pods of a station."""
 
 from fnmatch import fnmatchcase
 
@@ -11,25 +11,26 @@ from gxsim.util.kernels.queueing import idle_servers
 
 
 def disrupted_pod(stop: Stop, replica: int, rng: np.random.Generator, horizon_s: float) -> Disrupted:
-    """One life of a pod and what happens to it; a pod that begins later has as many servers as changes gave before.
+    """Build the queue of one *replica* with the station changes that affect it up to *horizon_s*.
 
-    A change that comes again and again does so at a phase of the pod's own.
+    A pod that starts later has the number of servers that earlier changes set. A periodic change has a random phase for
+    each pod.
     """
     replicas = stop.endpoints.replicas
     begin_s, name = float(replicas.begin_s[replica]), replicas.names[int(replicas.owner[replica])]
     occurrences: list[tuple[float, StationChange]] = []
     for change in stop.station.changes:
-        phase = rng.random()  # drawn for every pod, so that a narrower pattern shifts no other
+        phase = rng.random()  # drawn for every pod, so that narrowing the pattern does not shift other draws
         if fnmatchcase(name, change.pods):
             occurrences += [(time_s, change) for time_s in _times_s(change, phase, horizon_s)]
-    servers = first = stop.station.servers
-    coming = []
+    servers = initial_servers = stop.station.servers
+    upcoming = []
     for time_s, change in sorted(occurrences, key=lambda occurrence: occurrence[0]):
         servers = servers if change.servers is None else change.servers
         if time_s <= begin_s:
-            first = servers
+            initial_servers = servers
             continue
-        coming.append(
+        upcoming.append(
             Disruption(
                 time_s=time_s,
                 until_s=time_s + change.duration_s,
@@ -38,10 +39,11 @@ def disrupted_pod(stop: Stop, replica: int, rng: np.random.Generator, horizon_s:
                 keeps_queue=change.keeps_queue,
             )
         )
-    return Disrupted(idle_servers(first), coming)
+    return Disrupted(idle_servers(initial_servers), upcoming)
 
 
 def _times_s(change: StationChange, phase: float, horizon_s: float) -> list[float]:
+    """List the times at which *change* occurs. A periodic one is shifted by the fraction *phase* of its period."""
     if change.every_s is None:
         return [change.at_s]
     return [float(time_s) for time_s in np.arange(change.at_s + phase * change.every_s, horizon_s, change.every_s)]

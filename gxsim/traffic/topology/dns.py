@@ -1,4 +1,4 @@
-"""Which node a client's name resolves to: answers that follow failures, and caches that follow the answers."""
+"""Resolve the public name to an entry node: DNS answers that follow node failures, and the caches of clients."""
 
 import numpy as np
 from numpy.typing import NDArray
@@ -11,20 +11,22 @@ from gxsim.util.kernels.intervals import at
 
 
 def answers(plan: Plan, population: int) -> tuple[NDArray, NDArray]:
-    """(changes,) times and nodes of what the name servers answer this population.
+    """Return the times at which the entry node of a population changes, and the node row from each time on.
 
-    While its own node is down the answer becomes the nearest edge that is up, and goes back the same way; without
-    checks, it never changes. A population has one answer (geo policy). Behind a load balancer it is the node to
-    which that sends.
+    With DNS health checks, the answer moves to the nearest healthy edge while the population's own node is down, and
+    then back. Without them it never changes. The whole population gets one answer (geo policy). Behind a load balancer,
+    the entry node is the one that the balancer picks.
     """
     if balancer := load_balancer_of(plan, population):
         return balanced(plan, balancer, population)
-    own, delays_s = int(plan.entry[population]), plan.user_s[population]
-    return named_nodes(plan.model, own, names=plan.node_names, delays_s=delays_s, down_s=plan.down_s, down=plan.down)
+    home_node, delays_s = int(plan.entry[population]), plan.user_s[population]
+    return named_nodes(
+        plan.model, home_node, names=plan.node_names, delays_s=delays_s, down_s=plan.down_s, down=plan.down
+    )
 
 
 def first_entries(plan: Plan) -> NDArray:
-    """(populations,) the node that each sends to at the start."""
+    """Return the row index of each population's entry node at the start of the run."""
     entry = plan.entry.copy()
     for population in range(len(entry)):
         if balancer := load_balancer_of(plan, population):
@@ -33,15 +35,19 @@ def first_entries(plan: Plan) -> NDArray:
 
 
 def cached_name(plan: Plan, population: int) -> Dns | None:
-    """The name whose answers the clients of *population* cache; none behind a load balancer, whose address stays."""
+    """Return the DNS settings that the clients of *population* cache.
+
+    None behind a load balancer, whose IP is stable.
+    """
     return None if load_balancer_of(plan, population) else plan.model.dns
 
 
 def resolved(change_s: NDArray, nodes: NDArray, times_s: NDArray, phases: NDArray, ttl_s: NDArray) -> NDArray:
-    """(requests,) the node each request goes to.
+    """Return the node of each request sent at *times_s*, given that DNS answers *nodes* from each of *change_s* on.
 
-    A cache asks again when its answer is ``ttl_s`` (requests,) old; ``phases`` in 0..1 say when in that period it does.
+    Each client refreshes its cache every *ttl_s* seconds, at the offset *phases* (0 to 1) within that period. Both are
+    (requests,) arrays.
     """
     period_s = np.where(ttl_s > 0, ttl_s, 1.0)
-    asked_s = np.where(ttl_s > 0, (np.floor(times_s / period_s - phases) + phases) * period_s, times_s)
-    return at(change_s, nodes, asked_s, blank=nodes[0]).astype(np.int64)
+    refreshed_s = np.where(ttl_s > 0, (np.floor(times_s / period_s - phases) + phases) * period_s, times_s)
+    return at(change_s, nodes, refreshed_s, blank=nodes[0]).astype(np.int64)

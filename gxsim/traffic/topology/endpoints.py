@@ -1,7 +1,13 @@
-"""Who answers behind a step, over time: endpoints as callers know them, pods as they truly are.
+"""Track the endpoints of a stop over time: those that callers know of, and the true state of the pods behind them.
 
-A replica is one life of a pod (or of an edge's host): from when it begins to answer until it stops. What is in it when
-it ends is lost with it, and the next life begins empty.
+A replica is one lifetime of a pod or edge host, from when it starts to respond until it stops. Requests in it are lost
+when it ends, and the next lifetime starts empty.
+
+Callers learn of endpoint changes after a delay, all at once. kube-proxy and ingress-nginx each take up to about a
+second in a small cluster. Callers of a headless Service lag by the whole DNS TTL, which is the worst case.
+
+``node_down`` counts a node that is cut off from the control plane as down. For requests, a node is down only if its
+host is, or if a partition without a target also cuts it off from users.
 """
 
 from collections.abc import Sequence
@@ -18,22 +24,63 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.users import Edge
-from gxsim.simulation.dependencies.unreachable_nodes import away, cut_off, node_changes_s
+from gxsim.simulation.dependencies.entry_nodes import away, cut_off, node_changes_s, partitions_of
 from gxsim.traffic.topology.kube_proxy import ANYWHERE, Slices, alike, policy_of, usable, zones_of
-from gxsim.traffic.topology.partitions import Side, sides
 from gxsim.util.kernels.intervals import runs
 
-# Instead of a replica: the pod is gone from a node that lives; packets go nowhere; there is no endpoint; the pod hangs.
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Side:
+    """A group of ``nodes`` that all partitions of a run affect in the same way.
+
+    ``cut_off`` (times,) is True while they get no updates from the control plane. ``unreachable`` (times, nodes) marks
+    the nodes that they cannot connect to.
+    """
+
+    nodes: NDArray
+    cut_off: NDArray
+    apart: NDArray
+
+
+def sides(timeline: Timeline, times_s: NDArray, groups: NDArray | None = None) -> list[Side]:
+    """Split all nodes into the sides of the run's partitions. Return no sides if there is no node partition.
+
+    If *groups* (nodes,) is given, nodes with different group numbers are also split, even without a partition.
+    """
+    partitions = partitions_of(timeline)
+    if not partitions and groups is None:
+        return []
+    nodes, is_cut_off = np.arange(len(timeline.node_names)), cut_off(timeline, times_s)
+    near, far = np.zeros((2, len(partitions), len(nodes)), bool)
+    lasts = np.zeros((len(times_s), len(partitions)), bool)
+    for index, partition in enumerate(partitions):
+        near[index], lasts[:, index] = np.isin(nodes, partition.near.nodes), partition.lasts(times_s)
+        far[index] = ~near[index] if partition.far is None else np.isin(nodes, partition.far.nodes)
+    traits = np.vstack([near, far, is_cut_off, *([] if groups is None else [groups])])
+    _, first_nodes, node_side = np.unique(traits, axis=1, return_index=True, return_inverse=True)
+    return [
+        Side(
+            nodes=np.flatnonzero(node_side.ravel() == side),
+            cut_off=is_cut_off[:, node],
+            apart=lasts @ ((near[:, [node]] & far) | (far[:, [node]] & near)),
+        )
+        for side, node in enumerate(first_nodes.tolist())
+    ]
+
+
+# Target codes, used in place of a replica index. REFUSED: the pod is gone but its node is up. SILENT: packets get no
+# reply. EMPTY: there is no endpoint. HANGING: the pod accepts the connection and never responds.
 REFUSED, SILENT, EMPTY, HANGING = -1, -2, -3, -4
-STALE = -5  # on a kept connection: packets go nowhere, and the caller waits for an answer, not for a connection
-FILTERED = -6  # a network policy drops the packets of this caller
+STALE = -5  # a persistent connection is dead, so the caller waits for the response timeout, not the connect timeout
+FILTERED = -6  # a NetworkPolicy drops this caller's packets
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Replicas:
-    """(replicas,) each life: its node, its pod (or node), and from when to when (``inf`` where it outlives the run).
+    """The lifetimes of the pods or hosts of a stop. All arrays are (replicas,).
 
-    ``names`` are those of the pods or nodes; ``pod`` is the row of the pod, ``OUTSIDE`` for a node's own process.
+    ``node`` and ``pod`` are row indices; ``pod`` is ``OUTSIDE`` for a process on the host. ``owner`` indexes ``names``,
+    the names of the pods or hosts. ``end_s`` is inf for a replica that outlives the run.
     """
 
     node: NDArray
@@ -46,18 +93,34 @@ class Replicas:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Endpoints:
-    """What a caller finds behind a step from each of ``times_s`` on.
+    """The endpoints of a stop as callers see them in each epoch. Epochs start at ``times_s``.
 
-    ``count`` (epochs,) endpoints are believed; ``target`` (epochs, most + 1) is the replica each leads to, or
-    ``REFUSED``, ``SILENT`` or ``HANGING``; ``EMPTY`` in the columns after them. ``owner`` (epochs, most) are the pods
-    in the same columns, and ``home`` (epochs, owners) the node of each pod. That is what the control plane's side
-    finds; in a run with partitions, or where the ``policy`` prefers near pods, ``views`` has what callers on each node
-    find. ``outside`` is all that for callers outside the cluster, where it differs.
+    An owner is a pod or host of the stop. The arrays describe callers that can reach the control plane.
 
-    ``behind`` (epochs, owners) is what a call finds at each pod, endpoint or not. ``stopping`` (epochs, owners) are
-    pods that have had SIGTERM while callers still take them for ready, and others are. ``has_ready`` (epochs,) is
-    whether callers use ready endpoints; ``dropped`` whether their node drops calls, which shows as one ``SILENT``
-    endpoint.
+    Attributes
+    ----------
+    count
+        (epochs,) the number of endpoints that callers know of.
+    target
+        (epochs, owners + 1) the replica behind each endpoint, or ``REFUSED``, ``SILENT`` or ``HANGING``. The columns
+        from ``count`` on are ``EMPTY``.
+    owner
+        (epochs, owners) the owner of each column of ``target``.
+    owner_node
+        (epochs, owners) the node of each owner.
+    owner_target
+        (epochs, owners) the replica or target code of each owner, whether or not it is an endpoint.
+    stopping
+        (epochs, owners) mask of the pods that have received SIGTERM but that callers still consider ready, while
+        another pod is ready.
+    has_ready
+        (epochs,) whether callers use ready endpoints.
+    dropped
+        (epochs,) whether the caller's node drops the calls. This appears as a single ``SILENT`` endpoint.
+    views
+        What each group of nodes sees, if the run has partitions or ``policy`` prefers nearby pods.
+    outside
+        What callers outside the cluster see, if that differs.
     """
 
     replicas: Replicas
@@ -75,11 +138,11 @@ class Endpoints:
     outside: "Endpoints | None" = None
 
     def for_callers(self, *, external: bool) -> "Endpoints":
-        """What callers outside the cluster find, or pods."""
+        """Return the endpoints that apply to callers outside the cluster if *external*, and otherwise to pods."""
         return self.outside if external and self.outside is not None else self
 
     def seen_from(self, node: int) -> "Endpoints":
-        """What callers on *node* find."""
+        """Return the endpoints as callers on the node with this row index see them."""
         return next((view for side, view in self.views if node in side.nodes), self)
 
 
@@ -91,30 +154,33 @@ def service_endpoints(
     accepts_while_stopping: bool = True,
     by_kube_proxy: bool = True,
 ) -> Endpoints:
-    """The endpoints of a Service as callers know them, *delay_s* after the control plane.
+    """Return the endpoints of *service* as callers know them, *delay_s* later than the control plane.
 
-    On a node that is cut off from the control plane they keep the endpoints that they knew last. A pod refuses
-    connections from SIGTERM on, unless it *accepts_while_stopping*. Traffic policies hold for calls that are
-    routed *by_kube_proxy*.
+    A node that is cut off from the control plane keeps the last endpoints it knew. A pod refuses connections from
+    SIGTERM on, unless *accepts_while_stopping* is set. Traffic policies apply only if calls are routed *by_kube_proxy*.
     """
-    pods, changes_s, published, replicas, behind = _history(timeline, service)
+    pods, changes_s, published, replicas, owner_target = _history(timeline, service)
     signal_s = np.array([_signal_s(timeline.state, service, pod) for pod in pods.tolist()])
     closes_s = np.full(len(pods), np.inf) if accepts_while_stopping else signal_s
     listing = np.hstack([published.ready, published.terminating])
-    news = np.flatnonzero(np.append(True, (listing[1:] != listing[:-1]).any(axis=1)))
-    learnt_s = np.append(0.0, changes_s[news[1:]] + delay_s)
-    epochs = np.unique(np.concatenate([changes_s, learnt_s, signal_s[np.isfinite(signal_s)].clip(min=0.0)]))
-    now = np.searchsorted(changes_s, epochs, side="right") - 1
-    actual = published.at(now)
-    known = replace(published.at(news[np.searchsorted(learnt_s, epochs, side="right") - 1]), node=actual.node)
-    behind = np.where((behind[now] >= 0) & (epochs[:, None] >= closes_s), REFUSED, behind[now])
+    updates = np.flatnonzero(np.append(True, (listing[1:] != listing[:-1]).any(axis=1)))
+    learned_s = np.append(0.0, changes_s[updates[1:]] + delay_s)
+    epochs = np.unique(np.concatenate([changes_s, learned_s, signal_s[np.isfinite(signal_s)].clip(min=0.0)]))
+    actual_epoch = np.searchsorted(changes_s, epochs, side="right") - 1
+    actual = published.at(actual_epoch)
+    known = replace(published.at(updates[np.searchsorted(learned_s, epochs, side="right") - 1]), node=actual.node)
+    owner_target = np.where(
+        (owner_target[actual_epoch] >= 0) & (epochs[:, None] >= closes_s), REFUSED, owner_target[actual_epoch]
+    )
     withdrawn = (epochs[:, None] >= signal_s) & ~actual.ready
     zones, is_cut_off = zones_of(timeline.state.nodes), cut_off(timeline, epochs)
 
-    def view(slices: Slices, apart: NDArray, policy: str = ANYWHERE, node: int = 0) -> Endpoints:
+    def view(slices: Slices, unreachable: NDArray, policy: str = ANYWHERE, node: int = 0) -> Endpoints:
         listed = usable(slices, policy, node=node, zones=zones)
-        endpoints = _endpoints(epochs, replicas, listed, np.where(_on(apart, known.node), SILENT, behind), known.node)
-        # Without a local endpoint a node drops packets; it refuses them where the Service has none at all
+        endpoints = _endpoints(
+            epochs, replicas, listed, np.where(_on(unreachable, known.node), SILENT, owner_target), known.node
+        )
+        # A node without a local endpoint drops packets. It rejects them only if the Service has no endpoint at all
         # (syncProxyRules in kubernetes pkg/proxy/iptables/proxier.go).
         dropped = np.logical_and(usable(slices).any(axis=1), endpoints.count == 0)
         endpoints.target[dropped, 0] = SILENT
@@ -137,7 +203,7 @@ def service_endpoints(
 
 
 def lives_of_pods(timeline: Timeline, pods: Sequence[int]) -> Replicas:
-    """The times in which each of *pods* runs, whether or not it is behind a Service."""
+    """Return the intervals in which the *pods* (row indices) run, whether or not a Service selects them."""
     rows = np.array(pods, np.int64)
     epochs = _epochs(timeline, rows)
     running, node = (
@@ -148,90 +214,97 @@ def lives_of_pods(timeline: Timeline, pods: Sequence[int]) -> Replicas:
 
 
 def stopped_templates(state: ClusterState, replicas: Replicas) -> tuple[PodTemplate, ...]:
-    """The templates of those *replicas* that get SIGTERM in the run."""
+    """Return the distinct pod templates of the *replicas* that receive SIGTERM during the run."""
     signals_s = state.records.take(StopSignals).signal_s
     pods = (pod for pod in replicas.pod.tolist() if pod in signals_s)
     return tuple(dict.fromkeys(state.templates[state.pod_template[pod]] for pod in pods))
 
 
 def _history(timeline: Timeline, service: Service) -> tuple[NDArray, NDArray, Slices, Replicas, NDArray]:
-    """The pods of *service*, the times of changes, its EndpointSlices, its replicas, and what is behind each pod."""
+    """Read the history of *service* from the timeline.
+
+    Return its pod rows, the epoch start times, its EndpointSlices in each epoch, its replicas, and the (epochs, pods)
+    replica index or target code of each pod.
+    """
     state = timeline.state
-    over_time = members_of(state, service)
-    members = over_time.ever
+    membership = members_of(state, service)
+    members = membership.ever
     pods, endpoints = np.flatnonzero(members), timeline.changes("pod_endpoint")
     if service.selector is None:
         endpoints = timeline.written_endpoints(members)
     epochs = np.union1d(_epochs(timeline, pods), endpoints.times_s[members[endpoints.rows]])
-    epochs = np.union1d(epochs, over_time.from_s[np.isfinite(over_time.from_s)])
+    epochs = np.union1d(epochs, membership.from_s[np.isfinite(membership.from_s)])
     shape = (len(epochs), len(pods))
-    believed, serving, node = np.empty(shape, np.int64), np.empty(shape, bool), np.empty(shape, np.int64)
+    endpoint_state, serving, node = np.empty(shape, np.int64), np.empty(shape, bool), np.empty(shape, np.int64)
     hanging = np.empty(shape, bool)
     for epoch, time_s in enumerate(epochs.tolist()):
-        believed[epoch] = endpoints.at(time_s, len(members))[pods]
+        endpoint_state[epoch] = endpoints.at(time_s, len(members))[pods]
         running, stalled = timeline.at("pod_running", time_s)[pods], timeline.at("pod_stalled", time_s)[pods] > 0
         serving[epoch] = running & timeline.at("pod_answering", time_s)[pods] & ~stalled
         node[epoch] = timeline.at("pod_node", time_s)[pods]
         hanging[epoch] = running & stalled
-    believed[~over_time.pods[:, pods][over_time.period(epochs)]] = NO_ENDPOINT
-    ready = believed != NO_ENDPOINT if service.publish_not_ready_addresses else believed == ENDPOINT_READY
+    endpoint_state[~membership.pods[:, pods][membership.period(epochs)]] = NO_ENDPOINT
+    ready = endpoint_state != NO_ENDPOINT if service.publish_not_ready_addresses else endpoint_state == ENDPOINT_READY
     # The name of a headless Service resolves to ready endpoints only.
-    terminating = (believed == ENDPOINT_SERVING) & ~ready & (not service.headless)
+    terminating = (endpoint_state == ENDPOINT_SERVING) & ~ready & (not service.headless)
     names = tuple(timeline.pod_names[pod] for pod in pods)
     silent = _on(away(timeline, epochs), node) | _severed(timeline, epochs, pods)
-    gone = np.select([silent, hanging], [SILENT, HANGING], REFUSED)
-    replicas, behind = _replicas(epochs, serving & ~silent & (node >= 0), node, pods, gone, names)
-    return pods, epochs, Slices(ready=ready, terminating=terminating, node=node), replicas, behind
+    failure_code = np.select([silent, hanging], [SILENT, HANGING], REFUSED)
+    replicas, owner_target = _replicas(epochs, serving & ~silent & (node >= 0), node, pods, failure_code, names)
+    return pods, epochs, Slices(ready=ready, terminating=terminating, node=node), replicas, owner_target
 
 
 def _signal_s(state: ClusterState, service: Service, pod: int) -> float:
-    """When the container of *pod* that serves *service* stops to listen; the record has the last SIGTERM.
+    """Return when the container of *pod* that serves *service* stops listening, or inf if it gets no SIGTERM.
 
-    Each container is stopped by itself, after its own hook (killContainersWithSyncResult in
-    pkg/kubelet/kuberuntime/kuberuntime_container.go).
+    The state records only the pod's last SIGTERM, but each container is stopped after its own preStop hook
+    (killContainersWithSyncResult in pkg/kubelet/kuberuntime/kuberuntime_container.go).
     """
     last_s = state.records.take(StopSignals).signal_s.get(pod, np.inf)
     if last_s == np.inf:
         return last_s
     template, grace_s = state.templates[state.pod_template[pod]], float(state.pod_grace_s[pod])
-    own_s = service.container_in(template).listens_for_s
+    serving_s = service.container_in(template).listens_for_s
     longest_s = max((container.pre_stop_s for container in template.containers), default=0.0)
-    return last_s - (min(longest_s, grace_s) - min(own_s, grace_s))
+    return last_s - (min(longest_s, grace_s) - min(serving_s, grace_s))
 
 
-def _on(of_nodes: NDArray, node: NDArray) -> NDArray:
-    """(epochs, pods) what holds *of_nodes* (epochs, nodes) for the *node* of each pod."""
-    return np.take_along_axis(of_nodes, node.clip(min=0), axis=1)
+def _on(node_values: NDArray, node: NDArray) -> NDArray:
+    """Look up *node_values* (epochs, nodes) at the *node* (epochs, pods) of each pod."""
+    return np.take_along_axis(node_values, node.clip(min=0), axis=1)
 
 
 def _last_heard(side: Side) -> NDArray:
-    """(epochs,) the latest epoch up to each in which *side* reached the control plane."""
+    """Return, for each epoch, the latest epoch so far in which the nodes of *side* could reach the control plane."""
     return np.maximum.accumulate(np.where(side.cut_off, 0, np.arange(len(side.cut_off))))
 
 
 def _severed(timeline: Timeline, epochs: NDArray, pods: NDArray) -> NDArray[np.bool_]:
-    """(epochs, pods) True where no caller reaches a pod, whether it runs or not."""
+    """Return an (epochs, pods) mask of the pods that a network fault cuts off from all callers, running or not."""
     severed = np.zeros((len(epochs), len(pods)), bool)
-    for one in timeline.degradations:
-        if one.severs and one.far is None:
-            severed |= one.lasts(epochs)[:, None] & np.isin(pods, one.near.pods)
+    for fault in timeline.degradations:
+        if fault.severs and fault.far is None:
+            severed |= fault.lasts(epochs)[:, None] & np.isin(pods, fault.near.pods)
     return severed
 
 
 def edge_endpoints(timeline: Timeline, edge: Edge) -> Endpoints:
-    """The hosts of an edge; a caller means one of them, so ``target`` has a column for each, in the edge's order."""
+    """Return the hosts of *edge* as endpoints.
+
+    Callers address one host, so ``target`` keeps them in the edge's order.
+    """
     state = timeline.state
     nodes = np.array([state.node_index[name] for name in edge.nodes])
     epochs = _epochs(timeline, nodes[:0])
     up = ~away(timeline, epochs)[:, nodes]
-    everywhere = np.broadcast_to(nodes, up.shape)
+    host_nodes = np.broadcast_to(nodes, up.shape)
     in_no_pod = np.full(len(nodes), OUTSIDE)
-    replicas, behind = _replicas(epochs, up, everywhere, in_no_pod, np.full(up.shape, SILENT), edge.nodes)
-    return _endpoints(epochs, replicas, np.ones_like(up), behind, everywhere)
+    replicas, owner_target = _replicas(epochs, up, host_nodes, in_no_pod, np.full(up.shape, SILENT), edge.nodes)
+    return _endpoints(epochs, replicas, np.ones_like(up), owner_target, host_nodes)
 
 
 def _epochs(timeline: Timeline, pods: NDArray) -> NDArray:
-    """Times from 0 on at which something changed about *pods*, or about the life of a node."""
+    """Return the sorted times, from 0 on, at which one of *pods* changes state or a node fails or recovers."""
     times = [node_changes_s(timeline)]
     for quantity in ("pod_serving", "pod_node", "pod_running", "pod_answering", "pod_stalled"):
         changes = timeline.changes(quantity)
@@ -244,32 +317,35 @@ def _replicas(
     serving: NDArray,
     node: NDArray,
     pods: NDArray,
-    gone: NDArray,
+    failure_code: NDArray,
     names: tuple[str, ...],
 ) -> tuple[Replicas, NDArray]:
-    """The replicas of *pods* (owners,), and (epochs, owners) the replica of each, or else what *gone* says."""
+    """Create a replica for each uninterrupted run of epochs in which one of *pods* is *serving*.
+
+    Also return the (epochs, owners) replica index of each pod, or its *failure_code* where it is not serving.
+    """
     ends = np.append(epochs[1:], np.inf)
-    replica = gone.copy()
-    lives: list[tuple[int, int, float, float]] = []
+    replica = failure_code.copy()
+    lifetimes: list[tuple[int, int, float, float]] = []
     for owner in range(serving.shape[1]):
         for first, past in zip(*runs(serving[:, owner]), strict=True):
-            replica[first:past, owner] = len(lives)
-            lives.append((int(node[first, owner]), owner, float(epochs[first]), float(ends[past - 1])))
+            replica[first:past, owner] = len(lifetimes)
+            lifetimes.append((int(node[first, owner]), owner, float(epochs[first]), float(ends[past - 1])))
     replicas = Replicas(
-        node=np.array([life[0] for life in lives], np.int64),
-        pod=pods[np.array([life[1] for life in lives], np.int64)],
-        owner=np.array([life[1] for life in lives], np.int64),
-        begin_s=np.array([life[2] for life in lives], float),
-        end_s=np.array([life[3] for life in lives], float),
+        node=np.array([lifetime[0] for lifetime in lifetimes], np.int64),
+        pod=pods[np.array([lifetime[1] for lifetime in lifetimes], np.int64)],
+        owner=np.array([lifetime[1] for lifetime in lifetimes], np.int64),
+        begin_s=np.array([lifetime[2] for lifetime in lifetimes], float),
+        end_s=np.array([lifetime[3] for lifetime in lifetimes], float),
         names=names,
     )
     return replicas, replica
 
 
 def _endpoints(epochs: NDArray, replicas: Replicas, listed: NDArray, replica: NDArray, node: NDArray) -> Endpoints:
-    """Endpoints from what holds in each epoch; *listed*, *replica* and *node* are (epochs, owners)."""
+    """Build the endpoint history from the (epochs, owners) arrays *listed* (is an endpoint), *replica* and *node*."""
     count = listed.sum(axis=1)
-    front = np.argsort(~listed, axis=1, kind="stable")  # listed ones first, in their order
+    front = np.argsort(~listed, axis=1, kind="stable")  # endpoints first, in their original order
     target = np.full((len(epochs), listed.shape[1] + 1), EMPTY)
     target[:, :-1] = np.where(
         np.take_along_axis(listed, front, axis=1), np.take_along_axis(replica, front, axis=1), EMPTY

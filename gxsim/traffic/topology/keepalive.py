@@ -1,4 +1,8 @@
-"""Connections that stay open: each leads to the pod it was made to, until that closes it or a call on it times out."""
+"""Track persistent connections. Each stays with its pod until the pod closes it or a call on it times out.
+
+Callers on the same node share the destinations of their connections. A partition between pods, rather than nodes,
+closes no connection.
+"""
 
 import math
 from collections.abc import Iterator
@@ -16,16 +20,16 @@ from gxsim.util.kernels.intervals import runs
 from gxsim.util.rng import Streams
 
 NO_POD = -1
-MOST_REOPENINGS = 200  # chosen: in one epoch; it takes so many only where next to no endpoint answers
-SHORTEST_TURN_S = 1e-3  # between two requests of a user who waits for answers
+MOST_REOPENINGS = 200  # per epoch; only reached if almost no endpoint responds
+SHORTEST_TURN_S = 1e-3  # between two requests of a closed-loop user
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pinned:
-    """``found`` (times, nodes, connections) on each connection of the callers on a node, from each of ``times_s`` on.
+    """The destination of each persistent connection from each of ``times_s`` on.
 
-    It is a replica, ``STALE``, ``HANGING``, or ``SILENT`` while the connection is being opened. Where it is ``EMPTY``
-    there is no connection, and each call picks an endpoint.
+    ``target`` (times, nodes, connections) is a replica index, ``STALE``, ``HANGING``, or ``SILENT`` while the
+    connection is being opened. ``EMPTY`` means that there is no connection, so each call picks an endpoint.
     """
 
     times_s: NDArray
@@ -34,10 +38,11 @@ class Pinned:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Keeping:
-    """How callers keep *connections* on each node; *callers* are their pods, none where users call.
+    """How the callers of a stop keep ``connections`` open on each node. ``callers`` is empty if users call the stop.
 
-    A connection on which no answer comes is closed after *answer_s*, one that cannot be opened after *connect_s*.
-    *in_turn*, each node deals them as IPVS does. With *affinity* a new one leads to the same pod while that is listed.
+    A connection is closed after ``response_timeout_s`` without a response, or after ``connect_timeout_s`` if it cannot
+    be opened. With ``round_robin``, each node assigns new connections in turn, as IPVS does. With ``affinity``, a new
+    connection goes to the same pod as long as that pod is an endpoint.
     """
 
     connections: int
@@ -46,38 +51,41 @@ class Keeping:
     in_turn: bool
     affinity: bool
     callers: tuple[Replicas, ...]
-    denials: tuple[Denials, ...] = ()  # of those calls that network policies refuse
+    denials: tuple[Denials, ...] = ()  # NetworkPolicy denials of the calls to the stop
 
 
-def pinned_at(plan: Plan, number: int, streams: Streams) -> dict[bool, Pinned]:
-    """The connections to the *number*-th stop, by whether callers are outside the cluster; empty if none is kept."""
-    stop, keeping, nodes = plan.stops[number], keeping_of(plan, number), len(plan.node_names)
-    if keeping is None:
+def pinned_at(plan: Plan, stop_index: int, streams: Streams) -> dict[bool, Pinned]:
+    """Simulate the persistent connections to a stop, keyed by whether callers are external. Empty if there are none."""
+    stop, keepalive, nodes = plan.stops[stop_index], keeping_of(plan, stop_index), len(plan.node_names)
+    if keepalive is None:
         return {}
     rng, outside = streams.take(f"traffic/connections/{stop.name}"), stop.endpoints.outside
-    inside = pinned_connections(stop.endpoints, nodes, keeping, rng)
-    return {False: inside, True: inside if outside is None else pinned_connections(outside, nodes, keeping, rng)}
+    inside = pinned_connections(stop.endpoints, nodes, keepalive, rng)
+    return {False: inside, True: inside if outside is None else pinned_connections(outside, nodes, keepalive, rng)}
 
 
-def keeping_of(plan: Plan, number: int) -> Keeping | None:
-    """How the callers of the *number*-th stop keep connections to it; None where they do not.
+def keeping_of(plan: Plan, stop_index: int) -> Keeping | None:
+    """Return how callers keep connections open to a stop, or None if they do not.
 
-    The shortest timeout of its paths counts, from the first call on a connection. In a pool that call is the only one
-    to fail, so the connection stays for as long as it takes to come, or to time out.
+    The shortest timeout of all paths applies. It counts from the next call on the connection, which comes after the
+    mean idle time. In a pool only that call fails, so the connection lasts for the idle time or the timeout, whichever
+    is longer.
     """
-    stop, station = plan.stops[number], plan.stops[number].station
+    stop, station = plan.stops[stop_index], plan.stops[stop_index].station
     if not station.connections or stop.service is None:
         return None
-    calls = [(route, step) for route in plan.routes for step, one in enumerate(route.stops) if one == number]
+    calls = [(route, step) for route in plan.routes for step, index in enumerate(route.stops) if index == stop_index]
     if not calls:
         return None
-    stated = plan.model.station_of(stop.name) or station
+    configured = plan.model.station_of(stop.name) or station
     try_s = (station.retries.timeout_s if station.retries else None) or math.inf
-    idle_s = _idle_s(plan, calls, stated.pool or stated.connections)
+    idle_s = _idle_s(plan, calls, configured.pool or configured.connections)
 
     def lasts_s(timeouts_s: Iterator[float]) -> float:
         timeout_s = min(try_s, *timeouts_s)
-        return max(timeout_s, idle_s) if stated.pool else timeout_s + idle_s if stated.connections else 0.0
+        if configured.pool:
+            return max(timeout_s, idle_s)
+        return timeout_s + idle_s if configured.connections else 0.0
 
     from_users = any(route.callers[step] == USER for route, step in calls)
     return Keeping(
@@ -96,25 +104,33 @@ def _callers(plan: Plan, route: Route, step: int) -> Replicas:
 
 
 def _idle_s(plan: Plan, calls: list[tuple[Route, int]], connections: int) -> float:
-    """The mean time between two *calls* on one connection, by the stated rates and the callers at the start."""
+    """Return the mean time between two calls on one connection, from the configured rates and the initial callers.
+
+    *calls* are the (route, step) pairs that use the connections, and each calling node or pool keeps *connections*.
+    """
     populations = plan.model.populations
     entries = set(plan.entry.tolist() if all(users.edge for users in populations) else plan.balanced_nodes.tolist())
-    per_request, keepers = 0.0, set[int]()
+    per_request, holders = 0.0, set[int]()
     for route, step in calls:
-        per_request += route.path.share * math.prod(1 - plan.stops[one].station.hit_ratio for one in route.stops[:step])
+        per_request += route.path.share * math.prod(
+            1 - plan.stops[earlier].station.hit_ratio for earlier in route.stops[:step]
+        )
         if is_external(plan, route, step):
-            keepers |= entries
+            holders |= entries
             continue
         callers, is_pool = _callers(plan, route, step), plan.stops[route.stops[step]].station.pool > 0
-        keepers.update((callers.pod if is_pool else callers.node)[callers.begin_s <= 0].tolist())
-    rate = per_request * sum(one.rate or one.users / max(one.think_s, SHORTEST_TURN_S) for one in populations)
-    return connections * len(keepers) / rate if rate else 0.0
+        holders.update((callers.pod if is_pool else callers.node)[callers.begin_s <= 0].tolist())
+    rate = per_request * sum(users.rate or users.users / max(users.think_s, SHORTEST_TURN_S) for users in populations)
+    return connections * len(holders) / rate if rate else 0.0
 
 
-def stale_windows(plan: Plan, number: int) -> list[NDArray]:
-    """Windows (1, 2) in which kept connections may lead to a pod that is silent or hangs, and is no endpoint."""
-    keeping, endpoints = keeping_of(plan, number), plan.stops[number].endpoints
-    if keeping is None or not keeping.answer_s:
+def stale_windows(plan: Plan, stop_index: int) -> list[NDArray]:
+    """Find when persistent connections may still lead to an unreachable or hung pod that is no longer an endpoint.
+
+    Each window is a (1, 2) array of its start and end time.
+    """
+    keepalive, endpoints = keeping_of(plan, stop_index), plan.stops[stop_index].endpoints
+    if keepalive is None or not keepalive.answer_s:
         return []
     times_s, is_listed, windows = np.append(endpoints.times_s, np.inf), _listed(endpoints), []
     is_dead = _is_dead(endpoints.behind)
@@ -123,98 +139,104 @@ def stale_windows(plan: Plan, number: int) -> list[NDArray]:
             listed = np.flatnonzero(is_listed[first:past, owner])
             from_s = times_s[first + listed[-1] + 1 if len(listed) else first]
             if from_s < times_s[past] and (len(listed) or (first and endpoints.behind[first - 1, owner] >= 0)):
-                again_s = keeping.connect_s if endpoints.behind[first, owner] == SILENT else keeping.answer_s
-                closed_s = times_s[first] + keeping.answer_s
-                closed_s += again_s * math.ceil(max(from_s - closed_s, 0.0) / again_s)
+                retry_s = keepalive.connect_s if endpoints.behind[first, owner] == SILENT else keepalive.answer_s
+                closed_s = times_s[first] + keepalive.answer_s
+                closed_s += retry_s * math.ceil(max(from_s - closed_s, 0.0) / retry_s)
                 windows.append(np.array([[from_s, min(closed_s, times_s[past])]]))
     return windows
 
 
-def pinned_connections(endpoints: Endpoints, nodes: int, keeping: Keeping, rng: np.random.Generator) -> Pinned:
-    """Where the connections of the callers on each of *nodes* lead over time.
+def pinned_connections(endpoints: Endpoints, node_count: int, keepalive: Keeping, rng: np.random.Generator) -> Pinned:
+    """Simulate where the persistent connections of the callers on each node lead over time.
 
-    A pod that ends or gets SIGTERM closes its connections, and callers open new ones at once. A pod that hangs or is
-    out of reach closes none: they stay until the timeout, endpoint or not, and the new ones may lead to it again. A
-    pod that answers again by then keeps its connections. Pods that come later get none of the old ones. One that a
-    network policy keeps from a caller loses the connections of its node in the same way.
+    A pod that ends or receives SIGTERM closes its connections, and callers reconnect at once. A hung or unreachable pod
+    closes none: they stay open until they time out, even if its endpoint is removed, and new ones may lead to it again.
+    A pod that recovers before the timeout keeps its connections. Pods that start later get none of the existing ones. A
+    NetworkPolicy that denies a caller has the same effect on the connections of its node as an unreachable pod.
     """
-    shape = (nodes, keeping.connections)
-    views = [(side.nodes, view) for side, view in endpoints.views] or [(np.arange(nodes), endpoints)]
+    shape = (node_count, keepalive.connections)
+    views = [(side.nodes, view) for side, view in endpoints.views] or [(np.arange(node_count), endpoints)]
     listings = [_listed(view) for _, view in views]
-    turns = rng.integers(1 << 30, size=(nodes, 1)) if keeping.in_turn else None
+    turns = rng.integers(1 << 30, size=(node_count, 1)) if keepalive.in_turn else None
     owner, closes_s, is_opening = np.full(shape, NO_POD), np.full(shape, np.inf), np.zeros(shape, bool)
     times_s, rows = list[float](), list[NDArray]()
-    changes_s = np.unique(np.concatenate([endpoints.times_s, *(one.times_s for one in keeping.denials)]))
+    changes_s = np.unique(np.concatenate([endpoints.times_s, *(denials.times_s for denials in keepalive.denials)]))
     for time_s, end_s in pairwise([*changes_s.tolist(), math.inf]):
         epoch = int(np.searchsorted(endpoints.times_s, time_s, side="right")) - 1
-        behind, is_listed = np.full((nodes, endpoints.behind.shape[1] + 1), REFUSED), np.zeros(shape, bool)
-        has_choice, reopenings = np.zeros((nodes, 1), bool), 0
-        for own, view in views:
-            behind[own, :-1], has_choice[own] = view.behind[epoch], (view.target[epoch] >= 0).any()
-        replica = behind.copy()
-        if keeping.denials:
-            denied = denied_by_node(keeping.denials, time_s)
-            behind[(replica >= 0) & np.take_along_axis(denied, replica.clip(min=0), axis=1)] = SILENT
-            for own, view in views:
-                has_choice[own, 0] = ~denied[own][:, view.target[epoch][view.target[epoch] >= 0]].all(axis=1)
+        owner_target, is_listed = np.full((node_count, endpoints.behind.shape[1] + 1), REFUSED), np.zeros(shape, bool)
+        has_choice, reconnects = np.zeros((node_count, 1), bool), 0
+        for view_nodes, view in views:
+            owner_target[view_nodes, :-1], has_choice[view_nodes] = view.behind[epoch], (view.target[epoch] >= 0).any()
+        replica = owner_target.copy()
+        if keepalive.denials:
+            denied = denied_by_node(keepalive.denials, time_s)
+            owner_target[(replica >= 0) & np.take_along_axis(denied, replica.clip(min=0), axis=1)] = SILENT
+            for view_nodes, view in views:
+                has_choice[view_nodes, 0] = ~denied[view_nodes][:, view.target[epoch][view.target[epoch] >= 0]].all(
+                    axis=1
+                )
         while time_s < end_s:
-            found, called_s = np.take_along_axis(behind, owner, axis=1), _called_from_s(keeping, nodes, time_s)
-            is_dead = _is_dead(found)
-            closes_s = np.where(is_dead, np.where(closes_s < np.inf, closes_s, time_s + keeping.answer_s), np.inf)
+            target, called_s = (
+                np.take_along_axis(owner_target, owner, axis=1),
+                _called_from_s(keepalive, node_count, time_s),
+            )
+            is_dead = _is_dead(target)
+            closes_s = np.where(is_dead, np.where(closes_s < np.inf, closes_s, time_s + keepalive.answer_s), np.inf)
             is_opening = is_dead & (is_opening | (closes_s <= time_s))
-            for (own, _), listing in zip(views, listings, strict=True) if keeping.affinity else ():
-                is_listed[own] = np.append(listing[epoch], False)[owner[own]]
-            is_new = (found == REFUSED) | ((closes_s <= time_s) & ~is_listed) | (called_s > time_s)
+            for (view_nodes, _), listing in zip(views, listings, strict=True) if keepalive.affinity else ():
+                is_listed[view_nodes] = np.append(listing[epoch], False)[owner[view_nodes]]
+            is_new = (target == REFUSED) | ((closes_s <= time_s) & ~is_listed) | (called_s > time_s)
             if turns is None:
-                drawn = rng.random(shape)
+                draws = rng.random(shape)
             else:
-                drawn = turns + np.cumsum(is_new, axis=1)
-                turns = drawn[:, -1:]
-            for own, view in views:
-                picks = _picks(view, epoch, drawn[own], in_turn=keeping.in_turn)
-                owner[own] = np.where(is_new[own], picks, owner[own])
-            found = np.take_along_axis(behind, owner, axis=1)
-            is_dead = _is_dead(found)
+                draws = turns + np.cumsum(is_new, axis=1)
+                turns = draws[:, -1:]
+            for view_nodes, view in views:
+                picks = _picks(view, epoch, draws[view_nodes], round_robin=keepalive.in_turn)
+                owner[view_nodes] = np.where(is_new[view_nodes], picks, owner[view_nodes])
+            target = np.take_along_axis(owner_target, owner, axis=1)
+            is_dead = _is_dead(target)
             is_opening = is_dead & (is_opening | is_new)
-            lasts_s = np.where(found == SILENT, keeping.connect_s, keeping.answer_s)
-            closes_s = np.where(is_new, np.where(is_dead, called_s + lasts_s, np.inf), closes_s)
-            # Where no endpoint answers, it is all one which is tried.
-            is_none = (found == REFUSED) | (is_new & is_dead & (~has_choice | (reopenings >= MOST_REOPENINGS)))
-            owner[is_none], closes_s[is_none] = NO_POD, np.inf
-            found = np.where(is_none, EMPTY, np.where((found == SILENT) & ~is_opening, STALE, found))
-            if keeping.denials:  # the call finds the pod, and what its own policies say
+            timeout_s = np.where(target == SILENT, keepalive.connect_s, keepalive.answer_s)
+            closes_s = np.where(is_new, np.where(is_dead, called_s + timeout_s, np.inf), closes_s)
+            # If no endpoint responds, it does not matter which one is tried.
+            is_unconnected = (target == REFUSED) | (is_new & is_dead & (~has_choice | (reconnects >= MOST_REOPENINGS)))
+            owner[is_unconnected], closes_s[is_unconnected] = NO_POD, np.inf
+            target = np.where(is_unconnected, EMPTY, np.where((target == SILENT) & ~is_opening, STALE, target))
+            if keepalive.denials:  # point at the running pod; each call is checked against its own policies
                 running = np.take_along_axis(replica, owner, axis=1)
-                found = np.where(running >= 0, running, found)
-            if not rows or (found != rows[-1]).any():
+                target = np.where(running >= 0, running, target)
+            if not rows or (target != rows[-1]).any():
                 times_s.append(time_s)
-                rows.append(found)
-            time_s, reopenings = float(closes_s.min(initial=np.inf, where=closes_s > time_s)), reopenings + 1
+                rows.append(target)
+            time_s, reconnects = float(closes_s.min(initial=np.inf, where=closes_s > time_s)), reconnects + 1
     return Pinned(times_s=np.array(times_s), found=np.array(rows))
 
 
-def _is_dead(found: NDArray) -> NDArray[np.bool_]:
-    return (found == SILENT) | (found == HANGING)
+def _is_dead(target: NDArray) -> NDArray[np.bool_]:
+    """Return a mask of the target codes that never respond: unreachable or hung pods."""
+    return (target == SILENT) | (target == HANGING)
 
 
 def _listed(endpoints: Endpoints) -> NDArray[np.bool_]:
-    """(epochs, owners) which pods are endpoints."""
+    """Return an (epochs, owners) mask of the pods that are endpoints."""
     is_listed, columns = np.zeros_like(endpoints.owner, bool), np.arange(endpoints.owner.shape[1])
     np.put_along_axis(is_listed, endpoints.owner, columns < (endpoints.count - endpoints.dropped)[:, None], axis=1)
     return is_listed
 
 
-def _called_from_s(keeping: Keeping, nodes: int, time_s: float) -> NDArray:
-    """(nodes, 1) from when on each node has a caller, at *time_s* or later: until then it keeps no connection."""
-    from_s = np.full(nodes, np.inf if keeping.callers else time_s)
-    for callers in keeping.callers:
+def _called_from_s(keepalive: Keeping, node_count: int, time_s: float) -> NDArray:
+    """Return the (nodes, 1) earliest time from *time_s* on at which each node has a caller, or inf if it never does."""
+    from_s = np.full(node_count, np.inf if keepalive.callers else time_s)
+    for callers in keepalive.callers:
         later = callers.end_s > time_s
         np.minimum.at(from_s, callers.node[later], callers.begin_s[later].clip(min=time_s))
     return from_s[:, None]
 
 
-def _picks(endpoints: Endpoints, epoch: int, drawn: NDArray, *, in_turn: bool) -> NDArray:
-    """The pods to which new connections lead; *drawn* are their turns, or uniform numbers."""
+def _picks(endpoints: Endpoints, epoch: int, draws: NDArray, *, round_robin: bool) -> NDArray:
+    """Pick the pod of each new connection. *draws* are round-robin counters if *round_robin*, else uniform numbers."""
     count = endpoints.count[epoch]
     if not count or endpoints.dropped[epoch]:
-        return np.full(drawn.shape, NO_POD)
-    return endpoints.owner[epoch, drawn % count if in_turn else chain_pick(drawn, count)]
+        return np.full(draws.shape, NO_POD)
+    return endpoints.owner[epoch, draws % count if round_robin else chain_pick(draws, count)]

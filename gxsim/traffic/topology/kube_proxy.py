@@ -1,6 +1,7 @@
-"""Which endpoints of a Service the callers on a node use.
+"""Select the endpoints of a Service that kube-proxy uses on each node.
 
-Source: CategorizeEndpoints and topologyModeFromHints in kubernetes pkg/proxy/topology.go.
+Source: CategorizeEndpoints and topologyModeFromHints in kubernetes pkg/proxy/topology.go. ``topology-mode: Auto`` is
+not modelled, because its hints depend on their own history.
 """
 
 from collections.abc import Sequence
@@ -20,9 +21,9 @@ NO_ZONE = -1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Slices:
-    """What a caller knows of the EndpointSlices of a Service; each is (epochs, pods).
+    """The EndpointSlices of a Service as a caller knows them. All arrays are (epochs, pods).
 
-    ``terminating`` are those that still serve while they end.
+    ``terminating`` marks the pods that are terminating but still serving.
     """
 
     ready: NDArray
@@ -30,12 +31,12 @@ class Slices:
     node: NDArray
 
     def at(self, epochs: NDArray) -> "Slices":
-        """What is known in each of *epochs*."""
+        """Return the rows with the indices *epochs*."""
         return Slices(ready=self.ready[epochs], terminating=self.terminating[epochs], node=self.node[epochs])
 
 
 def policy_of(service: Service, *, external: bool) -> str:
-    """How kube-proxy chooses among the endpoints of *service* for calls from outside the cluster, or from pods."""
+    """Return the traffic policy or distribution of *service*, for *external* callers or for pods."""
     if service.headless:
         return ANYWHERE
     if (service.external_traffic_policy if external else service.internal_traffic_policy) == LOCAL:
@@ -44,20 +45,23 @@ def policy_of(service: Service, *, external: bool) -> str:
 
 
 def zones_of(nodes: Sequence[Node]) -> NDArray:
-    """(nodes,) a number for the zone of each node; ``NO_ZONE`` without the label."""
+    """Return an integer for the zone of each node, or ``NO_ZONE`` if it has no zone label."""
     numbers = {"": NO_ZONE}
     return np.array([numbers.setdefault(node.labels.get(ZONE, ""), len(numbers)) for node in nodes], np.int64)
 
 
 def alike(policy: str, zones: NDArray, hosts: NDArray) -> NDArray:
-    """(nodes,) the same number for nodes whose callers use the same endpoints; *hosts* are nodes that ever have one."""
+    """Return a group number per node. Nodes in one group use the same endpoints under *policy*.
+
+    *hosts* are the row indices of the nodes that ever have an endpoint.
+    """
     nodes = np.arange(len(zones))
     by_zone = zones if policy in (SAME_ZONE, SAME_NODE) else np.zeros_like(zones)
     return np.where(np.isin(nodes, hosts), NO_ZONE - 1 - nodes, by_zone) if policy in (LOCAL, SAME_NODE) else by_zone
 
 
 def usable(slices: Slices, policy: str = ANYWHERE, *, node: int = 0, zones: NDArray | None = None) -> NDArray:
-    """(epochs, pods) the endpoints that callers on *node* use: ready ones, else those that serve while they end."""
+    """Return an (epochs, pods) mask of the endpoints that *node* uses: ready ones, or else serving terminating ones."""
     here = slices.node == node
     if policy == LOCAL:
         return _first_with_any(slices.ready & here, slices.terminating & here)
@@ -70,7 +74,7 @@ def usable(slices: Slices, policy: str = ANYWHERE, *, node: int = 0, zones: NDAr
 
 
 def _first_with_any(*choices: NDArray) -> NDArray:
-    """(epochs, pods) in each epoch the first of *choices* that has a pod."""
+    """Pick, for each epoch, the first of the (epochs, pods) masks *choices* that selects any pod."""
     chosen = choices[0]
     for choice in choices[1:]:
         chosen = np.where(chosen.any(axis=1, keepdims=True), chosen, choice)

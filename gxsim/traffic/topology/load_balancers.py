@@ -1,5 +1,9 @@
-"""A load balancer in front of nodes: which of them its health checks let it send to."""
+"""Decide which nodes an external load balancer sends to, based on its health checks.
 
+Users with an edge are sent to one node at a time. Users without one are spread over all healthy nodes.
+"""
+
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -13,7 +17,7 @@ from gxsim.traffic.topology.routes import Plan, Stop, is_external
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LoadBalancer:
-    """It sends to the nodes ``hosts``; ``local`` are the Services behind it that have externalTrafficPolicy Local."""
+    """A load balancer in front of the nodes ``hosts``. ``local`` are its Services with externalTrafficPolicy Local."""
 
     check: HealthCheck
     hosts: NDArray
@@ -21,39 +25,41 @@ class LoadBalancer:
 
 
 def load_balancer_of(plan: Plan, population: int) -> LoadBalancer | None:
-    """The load balancer by which *population* comes, if any.
+    """Return the load balancer that the users of *population* come through, or None.
 
-    That is an edge with a ``healthCheck``. Users who call a Service of type LoadBalancer with externalTrafficPolicy
-    Local without an edge come by one with the default checks, unless the Model says how their name is answered.
+    An edge with a ``healthCheck`` is one. Users who call a LoadBalancer Service with externalTrafficPolicy Local
+    without an edge get one with default checks, unless the Model configures DNS.
     """
-    firsts = [plan.stops[route.stops[0]] for route in plan.routes]
-    for stop in firsts:
+    first_stops = [plan.stops[route.stops[0]] for route in plan.routes]
+    for stop in first_stops:
         if stop.edge is not None and stop.edge.health_check and stop.column[plan.entry[population]] >= 0:
-            behind = [
-                plan.stops[number]
+            backends = [
+                plan.stops[stop_index]
                 for route in plan.routes
-                for step, number in enumerate(route.stops)
+                for step, stop_index in enumerate(route.stops)
                 if plan.stops[route.stops[0]] is stop and is_external(plan, route, step)
             ]
-            local = tuple(filter(is_local, behind))
+            local = tuple(filter(is_local, backends))
             return LoadBalancer(check=stop.edge.health_check, hosts=np.flatnonzero(stop.column >= 0), local=local)
-    local = tuple(stop for stop in firsts if is_local(stop) and stop.service and stop.service.type == "LoadBalancer")
+    local = tuple(
+        stop for stop in first_stops if is_local(stop) and stop.service and stop.service.type == "LoadBalancer"
+    )
     if not local or plan.model.dns is not None:
         return None
     return LoadBalancer(check=HealthCheck(), hosts=np.arange(len(plan.node_names)), local=local)
 
 
 def balanced(plan: Plan, balancer: LoadBalancer, population: int) -> tuple[NDArray, NDArray]:
-    """(changes,) times and nodes to which *balancer* sends a population: its own, else the nearest that passes checks.
+    """Return the times at which *balancer* moves a population to another node, and the node from each time on.
 
-    Where no node passes them it is its own.
+    It prefers the population's own node, then the nearest healthy one. If none is healthy, it uses their own.
     """
     hosts = preferred(balancer.hosts, int(plan.entry[population]), plan.user_s[population])
     return first_healthy(hosts, *healthy_hosts(plan, balancer, hosts))
 
 
 def healthy_hosts(plan: Plan, balancer: LoadBalancer, hosts: NDArray) -> tuple[NDArray, NDArray]:
-    """(changes,) times from ``-inf`` on, and (changes, hosts) which of *hosts* count as healthy from each on."""
+    """Return change times starting at -inf, and a (changes, hosts) mask of the *hosts* that pass the health checks."""
     times_s = np.unique(np.concatenate([plan.down_s, *(stop.endpoints.times_s for stop in balancer.local)]))
     passes = ~plan.down[np.searchsorted(plan.down_s, times_s, side="right") - 1][:, hosts]
     for stop in balancer.local:
@@ -64,4 +70,59 @@ def healthy_hosts(plan: Plan, balancer: LoadBalancer, hosts: NDArray) -> tuple[N
 
 
 def is_local(stop: Stop) -> bool:
+    """Return True if the Service of *stop* has externalTrafficPolicy Local."""
     return stop.endpoints.for_callers(external=True).policy == LOCAL
+
+
+SPREAD_DRAW = 1  # index of the random draw that picks a request's node; draw 0 picks its client
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Spread:
+    """The nodes over which a load balancer spreads requests evenly.
+
+    From each of ``times_s`` on, it uses the first ``count`` (epochs,) entries of ``nodes`` (epochs, hosts).
+    """
+
+    times_s: NDArray
+    count: NDArray
+    nodes: NDArray
+
+    def node(self, times_s: NDArray, draws: NDArray) -> NDArray:
+        """Return the node of each request sent at *times_s*, given one uniform random number per request."""
+        epoch = np.searchsorted(self.times_s, times_s, side="right") - 1
+        return self.nodes[epoch, (draws * self.count[epoch]).astype(np.int64)]
+
+    def lost_share(self, plan: Plan, times_s: NDArray) -> NDArray:
+        """Return, for each of *times_s*, the share of requests that is sent to nodes that are down."""
+        epoch = np.searchsorted(self.times_s, times_s, side="right") - 1
+        down = plan.down[np.searchsorted(plan.down_s, times_s, side="right") - 1]
+        is_used = np.arange(self.nodes.shape[1]) < self.count[epoch, None]
+        return (np.take_along_axis(down, self.nodes[epoch], axis=1) & is_used).sum(axis=1) / self.count[epoch]
+
+
+def spreads_of(plan: Plan) -> tuple[Spread, ...]:
+    """Return the node spread of each route. A Service with externalTrafficPolicy Local has its own health checks."""
+    first_stops = [route.stops[0] for route in plan.routes]
+    shared = _spread(plan, ())
+    local_spreads = {
+        first: _spread(plan, (plan.stops[first],)) for first in set(first_stops) if is_local(plan.stops[first])
+    }
+    return tuple(local_spreads.get(first, shared) for first in first_stops)
+
+
+def spread_nodes(spreads: Sequence[Spread], route: NDArray, times_s: NDArray, draws: NDArray) -> NDArray:
+    """Return the entry node of each request, given its route index, send time and a uniform random number."""
+    nodes = np.empty(len(times_s), np.int64)
+    for spread in dict.fromkeys(spreads):
+        uses_spread = np.array([other is spread for other in spreads])[route]
+        nodes[uses_spread] = spread.node(times_s[uses_spread], draws[uses_spread])
+    return nodes
+
+
+def _spread(plan: Plan, local: tuple[Stop, ...]) -> Spread:
+    """Build the spread of a load balancer with default health checks, which also probe the *local* Services."""
+    hosts = plan.balanced_nodes
+    times_s, healthy = healthy_hosts(plan, LoadBalancer(check=HealthCheck(), hosts=hosts, local=local), hosts)
+    healthy |= ~healthy.any(axis=1, keepdims=True)  # fail open: if no node is healthy, all receive requests
+    return Spread(times_s=times_s, count=healthy.sum(axis=1), nodes=hosts[np.argsort(~healthy, axis=1, kind="stable")])

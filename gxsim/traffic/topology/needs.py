@@ -1,4 +1,4 @@
-"""What requests ask the dependency graph: whether a pod has what it needs, and whether names can be looked up."""
+"""Ask the dependency graph when the pods on a request path have their dependencies and can resolve names."""
 
 from collections.abc import Iterable, Mapping
 
@@ -17,26 +17,26 @@ from gxsim.util.kernels.uptime import Windows, both, either, windows_of, within
 
 
 def needs_met_of(health: Health, replicas: Replicas) -> tuple[Mapping[int, Windows], tuple[Denial, ...]]:
-    """When the pod of each replica has what it needs to answer, for those that lack it at some time.
+    """Return when the dependencies of each replica are up, and the calls to them that NetworkPolicies deny.
 
-    Beside that, the calls for these needs that network policies refuse.
+    The mapping is keyed by replica index and omits replicas whose dependencies are always up.
     """
-    pods, of_pods = replicas.pod.tolist(), health.own.pod_workloads
-    workloads = dict.fromkeys(of_pods[pod] for pod in pods)
+    pods, pod_workloads = replicas.pod.tolist(), health.own.pod_workloads
+    workloads = dict.fromkeys(pod_workloads[pod] for pod in pods)
     denials = list[Denial]()
     if health.refusals or any(cut.is_partial for cut in health.timeline.degradations):
-        across = {workload: NeedsAcrossCuts(health, workload) for workload in workloads}
-        met = [across[of_pods[pod]].windows(pod) for pod in pods]
-        denials = [denial for needs in across.values() for denial in needs.denied]
+        reachability = {workload: NeedsAcrossCuts(health, workload) for workload in workloads}
+        up_windows = [reachability[pod_workloads[pod]].windows(pod) for pod in pods]
+        denials = [denial for dependencies in reachability.values() for denial in dependencies.denied]
     else:
-        of_workloads = {workload: health.needs_met(workload) for workload in workloads}
-        met = [of_workloads[of_pods[pod]] for pod in pods]
-    lacking = {replica: windows for replica, windows in enumerate(met) if not _always(windows)}
-    return lacking, tuple(denials if lacking else ())
+        by_workload = {workload: health.needs_met(workload) for workload in workloads}
+        up_windows = [by_workload[pod_workloads[pod]] for pod in pods]
+    affected = {replica: windows for replica, windows in enumerate(up_windows) if not _always(windows)}
+    return affected, tuple(denials if affected else ())
 
 
 def without_data(health: Health, replicas: Replicas) -> Mapping[int, Windows]:
-    """No time at all for each of *replicas* whose pod is not among the ``podsWithData`` of its store."""
+    """Map each replica whose pod is not among the ``podsWithData`` of its store to no windows: it can never serve."""
     stores = [store for store in health.model.stores if store.in_force]
     if not any(store.pods_with_data for store in stores):
         return {}
@@ -50,9 +50,10 @@ def without_data(health: Health, replicas: Replicas) -> Mapping[int, Windows]:
 
 
 def lookups_of(health: Health) -> Mapping[int, Windows]:
-    """When pods can look names up, by node; nodes on which they always can are left out.
+    """Return when DNS lookups succeed, by node row. Nodes on which they always succeed are omitted.
 
-    That is while DNS works; on a node that is cut off from the control plane, while it reaches a pod of DNS.
+    They succeed while cluster DNS works. On a node that is cut off from the control plane, they succeed while it can
+    reach a DNS pod.
     """
     works, timeline = health.works(DNS), health.timeline
     by_node = dict.fromkeys(range(len(timeline.node_names)), works)
@@ -62,13 +63,13 @@ def lookups_of(health: Health) -> Mapping[int, Windows]:
             continue
         for side, view in service_endpoints(timeline, service).views:
             connected = both(works, windows_of(view.times_s, ~side.cut_off))
-            alone = windows_of(view.times_s, side.cut_off & (view.target >= 0).any(axis=1))
-            by_node |= dict.fromkeys(side.nodes.tolist(), either([connected, alone]))
+            isolated = windows_of(view.times_s, side.cut_off & (view.target >= 0).any(axis=1))
+            by_node |= dict.fromkeys(side.nodes.tolist(), either([connected, isolated]))
     return {node: windows for node, windows in by_node.items() if not _always(windows)}
 
 
 def dns_reached_of(health: Health, callers: Iterable[Replicas]) -> Mapping[int, Windows]:
-    """When no partition keeps a pod of *callers* from DNS, by pod; those that none ever does are left out."""
+    """Return when no partition separates each pod of *callers* from DNS, by pod row. Unaffected pods are omitted."""
     pods = sorted({pod for replicas in callers for pod in replicas.pod.tolist()})
     cuts = {pod: cut_from_dns(health.partitions, pod) for pod in pods}
     return {pod: windows_of(cut.times_s, cut.states != FAILS) for pod, cut in cuts.items() if cut.states.any()}
@@ -77,8 +78,8 @@ def dns_reached_of(health: Health, callers: Iterable[Replicas]) -> Mapping[int, 
 def connected_of(
     health: Health, dns_works: Mapping[int, Windows], replicas: Replicas, step: str
 ) -> Mapping[int, Windows]:
-    """When each of *replicas* has a connection to *step* or can open one, for those that cannot at some time."""
-    found: dict[int, Windows] = {}
+    """Return when each of *replicas* has a connection to *step* or can open one. Those that always can are omitted."""
+    windows: dict[int, Windows] = {}
     for replica, (pod, node) in enumerate(zip(replicas.pod.tolist(), replicas.node.tolist(), strict=True)):
         if node not in dns_works:
             continue
@@ -86,8 +87,8 @@ def connected_of(
         dns = Steps.of(times_s, np.where(within(times_s, dns_works[node]), WORKS, FAILS))
         gaps = unconnected(health.own, health.model, pod=pod, step=step, dns=dns)
         if gaps.states.any():
-            found[replica] = windows_of(gaps.times_s, gaps.states != FAILS)
-    return found
+            windows[replica] = windows_of(gaps.times_s, gaps.states != FAILS)
+    return windows
 
 
 def _always(windows: Windows) -> bool:

@@ -1,4 +1,4 @@
-"""How many connections of its pool each calling pod gets from a database that accepts only so many."""
+"""Share a database's connection limit among the connection pools of the pods that call it."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -17,10 +17,10 @@ from gxsim.traffic.topology.endpoints import Replicas, edge_endpoints, service_e
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PoolSizes:
-    """``connections`` (times, replicas) that each replica of a caller has from each of ``times_s`` on.
+    """The ``connections`` (times, replicas) that each calling replica gets from each of ``times_s`` on.
 
-    The database accepts too few at some time for the pools that are ``wanted``. A limit that is not ``stated`` is
-    the database's default; a configuration file may raise it, so it bounds no request.
+    This exists only if the database at some time accepts too few for pools of the size ``wanted``. A limit that is not
+    configured is the database's default. A configuration file may raise it, so it restricts no request.
     """
 
     times_s: NDArray
@@ -29,23 +29,25 @@ class PoolSizes:
     accepted: Accepted
 
     def at(self, time_s: float) -> NDArray:
-        """(replicas,) the connections of each at *time_s*."""
+        """Return the number of connections of each replica at *time_s*."""
         return self.connections[np.searchsorted(self.times_s, time_s, side="right") - 1]
 
 
 def pool_sizes(model: Model, timeline: Timeline, step: str) -> dict[str, PoolSizes]:
-    """By caller, the connections to *step*; empty where its limit is not known or every pod gets its whole pool."""
+    """Return the pooled connections to *step* by caller name. Empty if its limit is unknown or never reached."""
     station = model.station_of(step)
     accepted = accepted_by(timeline.state, station, step) if station is not None and station.pool else None
     database = _replicas(model, timeline, step) if accepted is not None else None
     if station is None or accepted is None or database is None:
         return {}
-    known = {name: _replicas(model, timeline, name) for name in callers_by_step(model).get(step, ())}
-    callers = {name: replicas for name, replicas in known.items() if replicas is not None}
+    candidates = {name: _replicas(model, timeline, name) for name in callers_by_step(model).get(step, ())}
+    callers = {name: replicas for name, replicas in candidates.items() if replicas is not None}
     if not callers:
         return {}
-    everyone = (database, *callers.values())
-    times_s = np.unique(np.concatenate([[0.0], *(ends for one in everyone for ends in (one.begin_s, one.end_s))]))
+    participants = (database, *callers.values())
+    times_s = np.unique(
+        np.concatenate([[0.0], *(ends for lifetimes in participants for ends in (lifetimes.begin_s, lifetimes.end_s))])
+    )
     times_s = times_s[np.isfinite(times_s)]
     wanted = station.pool * np.hstack([_alive(replicas, times_s) for replicas in callers.values()])
     granted = granted_connections(wanted, accepted.most * _alive(database, times_s).sum(axis=1))
@@ -59,22 +61,25 @@ def pool_sizes(model: Model, timeline: Timeline, step: str) -> dict[str, PoolSiz
 
 
 def granted_connections(wanted: NDArray, accepted: Sequence[int] | NDArray) -> NDArray:
-    """(times, replicas) what each gets of the connections *wanted* (times, replicas), of *accepted* (times,) in all.
+    """Return the (times, replicas) connections granted out of those *wanted*, given the limit *accepted* (times,).
 
-    A pod keeps its connections, idle or not, so a later pod gets only those that are free. Pods that ask at the same
-    time get equal parts. While the database has no pod, pools limit nothing, and afterwards all pods ask anew.
+    A pod keeps its connections, even idle ones, so a later pod gets only those that are free. Pods that connect at the
+    same time get equal shares. While the database has no pod, pools limit nothing, and afterwards all pods reconnect.
     """
     granted, kept = wanted.copy(), np.zeros(wanted.shape[1], np.int64)
-    for moment, most in enumerate(accepted):
+    for moment, limit in enumerate(accepted):
         kept = np.minimum(kept, wanted[moment])
-        kept = _in_turn(kept, most) if kept.sum() > most else kept + _in_turn(wanted[moment] - kept, most - kept.sum())
-        if most:
+        if kept.sum() > limit:
+            kept = _in_turn(kept, limit)
+        else:
+            kept = kept + _in_turn(wanted[moment] - kept, limit - kept.sum())
+        if limit:
             granted[moment] = kept
     return granted
 
 
 def _in_turn(wanted: NDArray, free: int) -> NDArray:
-    """(replicas,) what each gets if they take one connection in turn, until none is *free*."""
+    """Hand out *free* connections one at a time in turn, up to what each replica *wanted*. Return the counts."""
     taken = np.zeros_like(wanted)
     while free and len(short := np.flatnonzero(taken < wanted)[:free]):
         more = np.minimum(free // len(short), (wanted - taken)[short])
@@ -84,11 +89,12 @@ def _in_turn(wanted: NDArray, free: int) -> NDArray:
 
 
 def _alive(replicas: Replicas, times_s: NDArray) -> NDArray[np.bool_]:
-    """(times, replicas) whether each answers, listed as an endpoint or not."""
+    """Return a (times, replicas) mask of the replicas that are serving, whether or not they are endpoints."""
     return (replicas.begin_s <= times_s[:, None]) & (times_s[:, None] < replicas.end_s)
 
 
 def _replicas(model: Model, timeline: Timeline, step: str) -> Replicas | None:
+    """Return the replicas of the edge or Service named *step*, or None if there is neither."""
     for edge in model.edges:
         if edge.name == step:
             return edge_endpoints(timeline, edge).replicas
@@ -99,7 +105,7 @@ def _replicas(model: Model, timeline: Timeline, step: str) -> Replicas | None:
 
 
 def callers_by_step(model: Model) -> Mapping[str, list[str]]:
-    """The steps that are called, each with its callers; also those of paths without requests."""
+    """Map each called step to the names of its callers, including those on paths without requests."""
     callers: dict[str, list[str]] = {}
     for path in model.paths:
         for step, caller in ((call.step, path.steps[call.caller]) for call in path.calls()[1:]):
@@ -109,13 +115,14 @@ def callers_by_step(model: Model) -> Mapping[str, list[str]]:
 
 
 def accepted_by(state: ClusterState, station: Station, step: str) -> Accepted | None:
-    """What one pod behind *step* accepts: by the model, else by what it runs."""
+    """Return the connection limit per pod of *step*: the Model's, else the lowest of its pod templates, else None."""
     if station.max_connections is not None:
         return Accepted(station.max_connections, stated=True)
     return min(_of_pods(state, step), default=None)
 
 
 def _of_pods(state: ClusterState, step: str) -> Iterator[Accepted]:
+    """Yield the connection limit of each pod template behind the Service *step* that runs a known database."""
     for service in state.cluster.services:
         if service.key == step:
             for index in np.unique(state.pod_template[members_of(state, service).ever]).tolist():

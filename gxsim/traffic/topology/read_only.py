@@ -1,4 +1,4 @@
-"""Stores that go on answering reads while their disk is full, and refuse what is written."""
+"""Find when a datastore with a full disk rejects writes but still serves reads, and query such time windows."""
 
 from collections.abc import Mapping
 
@@ -14,32 +14,35 @@ from gxsim.util.kernels.uptime import Windows
 
 
 def room_of(timeline: Timeline, replicas: Replicas) -> Mapping[int, Windows]:
-    """When each replica took writes, for those of stores that refuse them at some time; all others always do.
+    """Return when each replica accepts writes, by replica index. Replicas that always accept them are omitted.
 
-    A store that ends at its first failed write has no replica then (``kubelet.full_disk``).
+    A datastore that exits on its first failed write has no replica at such times (``kubelet.full_disk``).
     """
     state = timeline.state
-    found: dict[int, Windows] = {}
+    by_replica: dict[int, Windows] = {}
     for replica, (pod, node) in enumerate(zip(replicas.pod.tolist(), replicas.node.tolist(), strict=True)):
         if pod == OUTSIDE or software_of(state.templates[state.pod_template[pod]]).at_full != "refuses":
             continue
         windows = writable(timeline, timeline.node_names[node])
         if not bool(np.isinf(windows).all()):
-            found[replica] = windows
-    return found
+            by_replica[replica] = windows
+    return by_replica
 
 
-def refused(room: Mapping[int, Windows], replica: NDArray, at_s: NDArray) -> NDArray[np.bool_]:
-    """(visits,) True for those that come to their replica outside its windows in *room*; other replicas refuse none."""
-    found = np.zeros(len(replica), bool)
-    for one, windows in room.items():
-        mine = np.flatnonzero(replica == one)
-        place = np.searchsorted(windows[:, 0], at_s[mine], side="right") - 1
-        found[mine] = (place < 0) | (at_s[mine] >= np.append(windows[:, 1], -np.inf)[place])
-    return found
+def refused(windows_by_key: Mapping[int, Windows], key: NDArray, at_s: NDArray) -> NDArray[np.bool_]:
+    """Return a (visits,) mask that is True where *at_s* is outside the windows of the visit's *key*.
+
+    A key, such as a replica or node index, that is not in *windows_by_key* is never outside.
+    """
+    is_outside = np.zeros(len(key), bool)
+    for windowed_key, windows in windows_by_key.items():
+        visits = np.flatnonzero(key == windowed_key)
+        position = np.searchsorted(windows[:, 0], at_s[visits], side="right") - 1
+        is_outside[visits] = (position < 0) | (at_s[visits] >= np.append(windows[:, 1], -np.inf)[position])
+    return is_outside
 
 
-def changes_s(room: Mapping[int, Windows]) -> NDArray:
-    """When one of the windows in *room* begins or ends."""
-    edges = np.concatenate([np.empty(0), *(windows.ravel() for windows in room.values())])
+def changes_s(windows_by_key: Mapping[int, Windows]) -> NDArray:
+    """Return the sorted, finite start and end times of all windows in *windows_by_key*."""
+    edges = np.concatenate([np.empty(0), *(windows.ravel() for windows in windows_by_key.values())])
     return np.unique(edges[np.isfinite(edges)])

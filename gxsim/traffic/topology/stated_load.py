@@ -1,4 +1,4 @@
-"""The requests a second that populations are stated to send in the course of a run, and when that changes."""
+"""Compute the configured request rate of each population over a run, and find its steep changes."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -11,16 +11,16 @@ from gxsim.model.spec.users import Population
 from gxsim.util.kernels.intervals import durations
 
 BURST, PROFILE, TRACE = "burst", "profile", "trace"
-# All chosen. Recorded requests are counted in windows. A trace's rate changes steeply by this factor, and by more
-# standard deviations than a window's count has by chance. Only the largest changes of a run count as steep.
+# All assumed. Recorded requests are counted in windows. A change in a trace's rate is steep if it exceeds this factor
+# and this many standard deviations of a window's count. Only the largest changes of a run count as steep.
 WINDOW_S, STEEP, SIGMAS, MOST_STEEP = 10.0, 1.25, 4.0, 48
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StatedLoad:
-    """From each of ``times_s`` on the ``populations`` send ``rates`` (times, populations); users who wait state 0.
+    """The ``rates`` (times, populations) in requests per second from each of ``times_s`` on; 0 for closed-loop users.
 
-    ``steep`` are the positions at which bursts or profiles change a rate, or traces by more than their noise.
+    ``steep`` indexes the times at which a burst or profile changes a rate, or a trace changes by more than its noise.
     """
 
     populations: Sequence[Population]
@@ -35,31 +35,36 @@ class StatedLoad:
 
     @property
     def rises_s(self) -> NDArray:
-        """The steep changes at which some population sends more."""
+        """The times of the steep changes at which the rate of some population rises."""
         return self.steep_s[(self.rates[self.steep] > self.rates[self.steep - 1]).any(axis=1)]
 
     def at(self, times_s: NDArray) -> NDArray:
-        """(times, populations) the rates at *times_s*."""
+        """Return the (times, populations) rates at *times_s*."""
         return self.rates[np.searchsorted(self.times_s, times_s, side="right") - 1]
 
     def peak(self) -> tuple[NDArray, float, float]:
-        """The rates (populations,) at which most is sent, and from when to when that is so for the first time."""
+        """Return each population's rate at the highest total load, and when that load first starts and ends."""
         first = int(np.argmax(self.rates.sum(axis=1)))
         return self.rates[first], float(self.times_s[first]), float(np.append(self.times_s, self.horizon_s)[first + 1])
 
     def rise_at(self, time_s: float) -> tuple[str, str] | None:
-        """What raises the load at *time_s*, such as ``BURST``, and of which population; None where nothing does."""
+        """Return why the load at *time_s* is above its earlier minimum, or None if it is not.
+
+        The result is ``BURST``, ``PROFILE`` or ``TRACE``, and the name of the population whose rate rose most.
+        """
         now = int(np.searchsorted(self.times_s, time_s, side="right")) - 1
-        more = self.rates[now] - self.rates[: now + 1].min(axis=0)
-        if not more.any():
+        increase = self.rates[now] - self.rates[: now + 1].min(axis=0)
+        if not increase.any():
             return None
-        users = self.populations[int(np.argmax(more))]
-        is_burst = any(one.factor > 1 and 0 <= time_s - one.at_s < one.duration_s for one in users.bursts)
-        return TRACE if users.trace else BURST if is_burst or not users.profile else PROFILE, users.name
+        users = self.populations[int(np.argmax(increase))]
+        is_burst = any(burst.factor > 1 and 0 <= time_s - burst.at_s < burst.duration_s for burst in users.bursts)
+        if users.trace:
+            return TRACE, users.name
+        return (BURST if is_burst or not users.profile else PROFILE), users.name
 
 
 def stated_load(populations: Sequence[Population], clock_s: float, horizon_s: float) -> StatedLoad:
-    """The load of *populations* in a run that begins *clock_s* after midnight."""
+    """Compute the load of *populations* in a run that starts *clock_s* after midnight."""
     times_s = np.unique(np.concatenate([[0.0], *(_changes_s(users, clock_s, horizon_s) for users in populations)]))
     times_s = times_s[(times_s >= 0) & (times_s < horizon_s)]
     middles_s = times_s + durations(times_s, horizon_s) / 2
@@ -76,12 +81,14 @@ def stated_load(populations: Sequence[Population], clock_s: float, horizon_s: fl
 
 
 def _changes_s(users: Population, clock_s: float, horizon_s: float) -> NDArray:
+    """Return the times at which the rate of *users* can change."""
     if users.trace is not None and not users.trace.rates:
         return _windows_s(horizon_s)
     return np.append(changes_s(users), profile_changes_s(users, clock_s, 0.0, horizon_s))
 
 
 def _rates(users: Population, times_s: NDArray, clock_s: float, horizon_s: float) -> NDArray:
+    """Return the rate of *users* at *times_s*. Recorded requests are averaged over windows."""
     if users.trace is None or users.trace.rates:
         return rates(users, times_s, clock_s)
     edges_s = _windows_s(horizon_s)
@@ -90,4 +97,5 @@ def _rates(users: Population, times_s: NDArray, clock_s: float, horizon_s: float
 
 
 def _windows_s(horizon_s: float) -> NDArray:
+    """Return the edges of equal windows of about ``WINDOW_S`` that cover the run."""
     return np.linspace(0.0, horizon_s, max(1, round(horizon_s / WINDOW_S)) + 1)

@@ -1,4 +1,4 @@
-"""Requests as users send them: when, from which address, and to which node; some end at the edge's rate limit."""
+"""Generate user requests: their send times, client addresses and entry nodes, and apply the edge's rate limit."""
 
 from dataclasses import dataclass
 
@@ -9,29 +9,29 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.rates import changes_s, profile_changes_s, rates, recorded_s
 from gxsim.model.spec.users import Edge, Population
 from gxsim.traffic.topology.dns import answers, cached_name, resolved
+from gxsim.traffic.topology.load_balancers import SPREAD_DRAW, spread_nodes, spreads_of
 from gxsim.traffic.topology.routes import Plan
-from gxsim.traffic.topology.spread import SPREAD_DRAW, spread_nodes, spreads_of
 from gxsim.util.kernels.keyed import salt_of, uniforms
 from gxsim.util.kernels.ratelimit import RateLimit, Zone, limit_requests
 from gxsim.util.rng import Streams
 
-BLOCK = 16_384  # requests that are drawn together, about: whatever the pieces of time, a block is the same
-ATTEMPT_BITS = 4  # of an ident: how often its user has tried before
+BLOCK = 16_384  # approximate number of requests drawn together; blocks do not depend on how time is chunked
+ATTEMPT_BITS = 4  # low bits of a request ID that count the user's earlier attempts
 
 
 @dataclass(frozen=True, slots=True)
 class Sent:
-    """(requests,) when each was sent, in order, and who it is for ever: the ident all its chances depend on."""
+    """The sorted send times of some requests, and their IDs (``ident``), which seed all their random draws."""
 
     times_s: NDArray
     ident: NDArray
 
 
 class Source:
-    """The users of one population: a Poisson stream whose rate follows the profile, or the times of a trace.
+    """The requests of one population: a Poisson process that follows its profile, or the times of a trace.
 
-    The addresses of clients have skewed rates. What has been drawn stays until ``forget``, so that a piece of time can
-    be asked for again.
+    Client addresses can have skewed rates. Drawn requests are kept until ``discard_before``, so an interval can be read
+    again.
     """
 
     def __init__(self, plan: Plan, timeline: Timeline, population: int, clock_s: float, streams: Streams):
@@ -58,7 +58,7 @@ class Source:
         self.block = 0
 
     def send(self, until_s: float) -> Sent:
-        """What is sent before *until_s* and has not been forgotten."""
+        """Return the requests that are sent before *until_s* and have not been discarded."""
         if self.noun.trace is not None and not self.noun.trace.rates:
             if self.block == 0:
                 self._keep(recorded_s(self.noun))
@@ -71,19 +71,19 @@ class Source:
         return Sent(self.drawn.times_s[:upto], self.drawn.ident[:upto])
 
     def forget(self, until_s: float) -> None:
-        """What is sent before *until_s* will not be asked for again."""
+        """Discard the requests that are sent before *until_s*."""
         upto = int(np.searchsorted(self.drawn.times_s, until_s))
         self.drawn = Sent(self.drawn.times_s[upto:], self.drawn.ident[upto:])
 
     def client(self, ident: NDArray) -> NDArray:
-        """(requests,) the address each comes from, whatever the attempt."""
+        """Return the client index of each request ID. All attempts of a request come from the same client."""
         drawn = uniforms(self.salt, (ident >> ATTEMPT_BITS) << ATTEMPT_BITS)
         if self.noun.skew == 0:
             return (drawn * self.noun.clients).astype(np.int64)
         return np.searchsorted(self.shares, drawn, side="right").clip(max=self.noun.clients - 1)
 
     def node(self, sent: Sent, client: NDArray, route: NDArray) -> NDArray:
-        """(requests,) where the name leads each client at that time, or the load balancer of its *route*."""
+        """Return the entry node of each request, as chosen by its client's DNS cache or its route's load balancer."""
         times_s = sent.times_s
         if self.spreads:
             return spread_nodes(self.spreads, route, times_s, uniforms(self.salt, sent.ident, SPREAD_DRAW))
@@ -92,9 +92,9 @@ class Source:
         return resolved(*self.answers, times_s, self.phases[client], self.ttl_s[client])
 
     def limited(self, edge: Edge, client: NDArray, node: NDArray, reached_s: NDArray) -> tuple[NDArray, NDArray]:
-        """(requests,) whether the edge's rate limit lets each pass, and how long it holds it back, in seconds.
+        """Return whether the rate limit of *edge* admits each request, and the seconds by which it delays each.
 
-        Every host of the edge keeps its own zone. Requests of one client to one host must come in order of time.
+        Each host of the edge keeps its own zone. Requests from one client to one host must be in order of time.
         """
         if edge.rate_limit is None:
             return np.ones(len(reached_s), bool), np.zeros(len(reached_s))
@@ -109,16 +109,18 @@ class Source:
         return block * BLOCK / max(self.noun.rate, 1.0)
 
     def _keep(self, times_s: NDArray) -> None:
+        """Append requests sent at *times_s*, with IDs that are unique across populations."""
         number = (np.arange(len(times_s)) + self.count) * self.populations + self.number
         self.count += len(times_s)
-        drawn = Sent(times_s, number << ATTEMPT_BITS)
-        self.drawn = Sent(*(np.concatenate(pair) for pair in zip(_columns(self.drawn), _columns(drawn), strict=True)))
+        self.drawn = Sent(
+            np.concatenate([self.drawn.times_s, times_s]), np.concatenate([self.drawn.ident, number << ATTEMPT_BITS])
+        )
 
     def _draw(self, begin_s: float, end_s: float) -> NDArray:
-        """Times in one block, thinned where the rate is under the block's peak."""
+        """Draw the sorted send times in one block, by thinning a Poisson process at the block's peak rate."""
         inside = self.edges[(self.edges > begin_s) & (self.edges < end_s)]
-        midnights = profile_changes_s(self.noun, self.clock_s, begin_s, end_s)
-        peak = float(self._rate(np.concatenate([[begin_s], inside, midnights])).max())
+        profile_steps = profile_changes_s(self.noun, self.clock_s, begin_s, end_s)
+        peak = float(self._rate(np.concatenate([[begin_s], inside, profile_steps])).max())
         count = int(self.rng.poisson(peak * (end_s - begin_s)))
         times_s = np.sort(self.rng.random(count)) * (end_s - begin_s) + begin_s
         if len(self.edges) or self.noun.profile:
@@ -127,7 +129,3 @@ class Source:
 
     def _rate(self, times_s: NDArray) -> NDArray:
         return rates(self.noun, times_s, self.clock_s)
-
-
-def _columns(sent: Sent) -> tuple[NDArray, NDArray]:
-    return sent.times_s, sent.ident

@@ -1,4 +1,4 @@
-"""Requests under way, many at a time, and where calls that were made together come together again."""
+"""Hold in-flight requests as columns, and collect the responses of parallel calls."""
 
 import dataclasses
 from dataclasses import dataclass
@@ -10,18 +10,29 @@ from numpy.typing import NDArray
 from gxsim.traffic.topology.routes import Group
 
 COLUMNS = ("born_s", "left_s", "at_s", "key", "entry", "replica", "ident")
-UNKNOWN = -1  # cause of a request that has not failed
+UNKNOWN = -1  # the cause of a request that has not failed
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Batch:
-    """Requests of one route that are about to arrive at one of its steps; all arrays are (requests,).
+    """Requests of one route that are about to arrive at ``step``. All arrays are (requests,).
 
-    ``born_s`` is when its user first sent each, ``left_s`` when it left the place before, ``at_s`` when it arrives;
-    ``trail[i]`` is the replica it had at step i, and ``replica`` the one at this step. ``entry`` is the node the user's
-    connection leads to. ``here`` is the step they go on from: the last one, or its caller where that has waited for
-    several. ``ident`` is who it is for all its chances, its low bits which attempt. A call made together with others
-    has its *join*, and ``row`` is where each request stands there.
+    Attributes
+    ----------
+    here
+        The step that they continue from: the last one, or its caller if that has waited for parallel calls.
+    born_s, left_s, at_s
+        When the user first sent each request, when it left the previous step, and when it arrives.
+    key
+        The index under which ``RequestCounts`` counts it.
+    entry
+        The node that the user is connected to.
+    replica, trail
+        The replica at this step, and at each earlier step.
+    ident
+        The request ID, which seeds its random draws. The low bits count attempts.
+    join, row
+        For a parallel call, where its responses are collected, and the position of each request there.
     """
 
     route: int
@@ -38,18 +49,19 @@ class Batch:
     join: "Join | None" = None
     row: NDArray | None = None
 
-    def where(self, which: NDArray) -> "Batch":
-        """The requests at *which* (mask or positions)."""
-        columns: dict[str, Any] = {name: getattr(self, name)[which] for name in COLUMNS}
-        columns["trail"] = tuple(replica[which] for replica in self.trail)
-        columns["row"] = None if self.row is None else self.row[which]
+    def where(self, selection: NDArray) -> "Batch":
+        """Return the requests that *selection*, a mask or an index array, selects."""
+        columns: dict[str, Any] = {name: getattr(self, name)[selection] for name in COLUMNS}
+        columns["trail"] = tuple(replica[selection] for replica in self.trail)
+        columns["row"] = None if self.row is None else self.row[selection]
         return dataclasses.replace(self, **columns)
 
 
 class Join:
-    """Requests of *batch*, at the caller of *group*, that wait for ``enough`` answers of its steps.
+    """The requests of *batch* while they wait at the caller for enough responses from the parallel calls *group*.
 
-    An answer that fails never comes (``inf``); what its cause was, and when too few were left, is known then.
+    ``back_s`` (requests, calls) is when each response arrives: NaN while unknown, and inf if the call fails.
+    ``failed_s`` is when the caller learns of such a failure.
     """
 
     def __init__(self, batch: Batch, group: Group):
@@ -60,32 +72,34 @@ class Join:
         self.over = np.zeros(len(batch.at_s), bool)
 
     def answer(self, step: int, row: NDArray, at_s: NDArray) -> None:
-        """The call of *step* is back at the caller."""
+        """Record that the responses of *step* to the requests in *row* reach the caller at *at_s*."""
         self.back_s[row, step - self.group.first] = at_s
 
     def fail(self, step: int, row: NDArray, cause: int, at_s: NDArray) -> None:
-        """The call of *step* fails, and the caller knows at *at_s*."""
+        """Record that the calls of *step* fail for the requests in *row*, and that the caller notices at *at_s*."""
         self.back_s[row, step - self.group.first] = np.inf
         self.failed_s[row, step - self.group.first] = at_s
         self.cause[row] = cause
 
     def settled(self, until_s: float) -> tuple[NDArray, NDArray]:
-        """Positions of requests that need wait no longer, and when they go on (``inf`` where they fail).
+        """Return the rows that need not wait any longer and when each continues, or inf if it fails.
 
-        Everything that happens before *until_s* is known; an answer after it may yet be overtaken.
+        Each is returned once.
+
+        All events before *until_s* must be recorded. A later response could still be overtaken by one that is not.
         """
         known = ~np.isnan(self.back_s)
-        going_s = np.sort(np.where(known, self.back_s, np.inf), axis=1)[:, self.group.enough - 1]
-        rows = np.flatnonzero(~self.over & (known.all(axis=1) | (going_s < until_s)))
+        continues_s = np.sort(np.where(known, self.back_s, np.inf), axis=1)[:, self.group.enough - 1]
+        rows = np.flatnonzero(~self.over & (known.all(axis=1) | (continues_s < until_s)))
         self.over[rows] = True
-        return rows, going_s[rows]
+        return rows, continues_s[rows]
 
     def hopeless_s(self, rows: NDArray) -> NDArray:
-        """When too few answers were left for each of *rows*, which have failed."""
+        """Return, for the failed requests in *rows*, when too many calls had failed for them to succeed."""
         spare = self.back_s.shape[1] - self.group.enough
         return np.sort(self.failed_s[rows], axis=1)[:, spare]
 
     @property
     def done(self) -> bool:
-        """Whether no request waits and no answer is under way."""
+        """Whether all requests are settled and no response is in flight."""
         return bool(self.over.all() and not np.isnan(self.back_s).any())

@@ -1,4 +1,4 @@
-"""The loop of one station as machine code, for runs so large that loading numba pays."""
+"""Compile the FIFO queue of one station with numba. Only large runs repay the half second that it takes to load."""
 
 from contextlib import suppress
 
@@ -10,7 +10,11 @@ from numpy.typing import NDArray
 def compiled_loop(
     arrivals: NDArray, services: NDArray, last: NDArray, servers: int, is_bounded: bool
 ) -> tuple[NDArray, NDArray]:
-    """What ``kernels.queueing.plain_loop`` returns, to the bit."""
+    """Serve sorted *arrivals* in FIFO order, with results bit-identical to ``kernels.queueing.plain_loop``.
+
+    *last* holds the sorted latest departure times, one per queue place or server. Return the service start times (NaN
+    if *is_bounded* and the queue is full) and the updated *last*.
+    """
     starts, last = np.empty(len(arrivals)), last.copy()
     holding, free = last[: len(last) - servers], last[len(last) - servers :]
     first = _serve(np.ascontiguousarray(arrivals), np.ascontiguousarray(services), holding, free, is_bounded, starts)
@@ -21,9 +25,9 @@ def compiled_loop(
 def _serve(
     arrivals: NDArray, services: NDArray, holding: NDArray, free: NDArray, is_bounded: bool, starts: NDArray
 ) -> int:
-    """Fill *starts*, and bring up to date the departures that hold a server (*free*) or only a place (*holding*).
+    """Fill *starts*, and update the departure times of the servers (*free*) and of the queue places (*holding*).
 
-    *holding* is a ring; returns where its earliest departure stands.
+    *holding* is a ring buffer. Return the index of its earliest departure.
     """
     first, earliest, servers = 0, free[0], len(free)
     for customer in range(len(arrivals)):
@@ -40,12 +44,12 @@ def _serve(
             earliest = departure
             continue
         earliest, departure = min(free[1], departure), max(free[1], departure)
-        for server in range(2, servers):  # compare-exchange: no branch that the processor could guess wrongly
+        for server in range(2, servers):  # compare-exchange, which avoids branch mispredictions
             free[server - 1], departure = min(free[server], departure), max(free[server], departure)
         free[servers - 1] = departure
     free[0] = earliest
     return first
 
 
-with suppress(RuntimeError):  # no folder can be written: every process compiles for itself
+with suppress(RuntimeError):  # no writable cache folder: each process compiles for itself
     _serve.enable_caching()

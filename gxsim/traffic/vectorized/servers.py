@@ -1,4 +1,4 @@
-"""Servers of one stage that take their work in order while they are there."""
+"""A FIFO queue whose servers work only during given time windows. The Fabric pipeline uses it."""
 
 import copy
 import math
@@ -8,11 +8,11 @@ from numpy.typing import NDArray
 
 from gxsim.util.kernels.uptime import UpTime, Windows, in_turn
 
-FEW = 12  # arrivals for which plain numbers are faster than some twenty calls of numpy
+FEW = 12  # up to this many arrivals, plain floats are faster than some twenty numpy calls
 
 
 class Servers:
-    """They take turns; ``free_s`` (servers,) is when each is free, in time that they are there."""
+    """Servers that take work round-robin during *windows*. ``free_s`` is when each is next free, counted in uptime."""
 
     def __init__(self, windows: Windows, servers: int = 1):
         self.windows, self.up_time, self.free_s = windows, UpTime(windows), np.full(servers, -np.inf)
@@ -23,7 +23,7 @@ class Servers:
         return twin
 
     def pass_through(self, arrival_s: NDArray, service_s: NDArray | float) -> NDArray:
-        """(arrivals,) departures of sorted arrivals; inf for work that they never get to."""
+        """Serve work that arrives at the sorted times *arrival_s*. Return the departure times; inf if never served."""
         up_time = self.up_time
         if (
             0 < len(arrival_s) <= FEW
@@ -33,10 +33,13 @@ class Servers:
             return done_s
         done = in_turn(up_time.worked(arrival_s), service_s, servers=len(self.free_s), free_s=self.free_s)
         done_s = up_time.clock(np.maximum.accumulate(done))
-        return np.maximum(done_s, up_time.next_up(arrival_s))  # also work that takes no time needs a server
+        return np.maximum(done_s, up_time.next_up(arrival_s))  # even work that takes no time needs a running server
 
     def _few(self, arrival_s: NDArray, service_s: NDArray | float) -> NDArray | None:
-        """The same sums in the same order, for one server that stays up until it is done; None if it does not."""
+        """Serve a few arrivals on one server with plain floats, giving the same bits as the numpy path.
+
+        Return None if the server does not stay up until all are done.
+        """
         arrivals_s = arrival_s.tolist()
         start_s, end_s, before_s, after_s = self.up_time.window_at(arrivals_s[0])
         if not start_s <= arrivals_s[0] <= arrivals_s[-1] < end_s:

@@ -1,4 +1,4 @@
-"""Stops at work: what callers find there, and the queues of their pods."""
+"""Hold the changing state of each stop: pick endpoints for callers, and serve the queues of its pods."""
 
 from dataclasses import dataclass, field
 
@@ -20,7 +20,7 @@ from gxsim.util.rng import Streams
 
 @dataclass(frozen=True, slots=True)
 class Salts:
-    """What the chances of a visit to a stop depend on, beside who it is."""
+    """The salts that, together with the request ID, seed each kind of random draw at a stop."""
 
     service: int
     pick: int
@@ -30,11 +30,12 @@ class Salts:
 
 @dataclass(slots=True)
 class Queues:
-    """What the pods of a stop are doing at one moment, by replica; one of these methods serves them.
+    """The queue state of all replicas of a stop. The station's kind decides which list is used.
 
-    ``free`` are times at which servers get free (with bounded places their latest departures); ``sharing`` and
-    ``disrupted`` are other kinds of station. ``turns`` (nodes,) connections made by
-    callers on each node, where they take turns. ``under_way`` are visits not over when the moment comes.
+    ``free`` holds the times at which FIFO servers become free, or the latest departures if the queue is bounded.
+    ``sharing`` is set for CPU-bound stations, and ``disrupted`` for those with scheduled changes. ``turns`` (nodes,)
+    counts connections for round-robin balancing. ``inbox`` holds visits that are yet to be served, and ``in_flight``
+    those that have arrived but not finished.
     """
 
     free: list[NDArray]
@@ -43,23 +44,23 @@ class Queues:
     turns: NDArray | None = None
     inbox: list[Batch] = field(default_factory=list)
     under_way: list[Batch] = field(default_factory=list)
-    present_s: float = 0.0  # integral over time of the number present: departures less arrivals
-    rounding_s: float = 0.0  # by how much that may be off, as times are rounded
+    present_s: float = 0.0  # total time that visits have spent here: departures minus arrivals
+    rounding_s: float = 0.0  # bound on the floating-point error of `present_s`
 
 
 @dataclass(slots=True)
 class Stage:
-    """A stop at work, the *number*-th of its plan: what does not change about it, and ``now``, which does."""
+    """A stop during the simulation. ``number`` is its index in the plan, and only ``queues`` changes."""
 
     number: int
     stop: Stop
     salts: Salts
-    pinned: dict[bool, Pinned]  # by whether callers are external
+    pinned: dict[bool, Pinned]  # keyed by whether callers are external
     now: Queues
-    compiled: Loop | None = None  # serves its queues in a large run
+    compiled: Loop | None = None  # the compiled FIFO queue, in large runs
 
     def services(self, ident: NDArray) -> NDArray:
-        """(visits,) what each needs of a server."""
+        """Draw the service time of each request ID."""
         station = self.stop.station
         return service_times_of(
             self.salts.service,
@@ -73,9 +74,9 @@ class Stage:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Served:
-    """Visits in *batches* that are over, (visits,) in their order: when each began and left, and what became of it.
+    """The finished visits of ``batches``, as (visits,) arrays in batch order.
 
-    ``starts`` are NaN for the refused. ``lost`` were in service or waiting when a change of the station lost them.
+    ``starts`` is NaN for visits that a full queue rejected. ``lost`` marks those that a station change dropped.
     """
 
     batches: list[Batch]
@@ -85,37 +86,37 @@ class Served:
     lost: NDArray
 
 
-def stage_of(plan: Plan, number: int, streams: Streams, slot_edges_s: NDArray) -> Stage:
-    """The *number*-th stop of *plan* before its first visit; its station changes up to the last of *slot_edges_s*."""
-    stop = plan.stops[number]
+def stage_of(plan: Plan, stop_index: int, streams: Streams, slot_edges_s: NDArray) -> Stage:
+    """Create the initial state of a stop, with its station changes scheduled up to the last of *slot_edges_s*."""
+    stop = plan.stops[stop_index]
     endpoints, station, nodes = stop.endpoints, stop.station, len(plan.node_s)
-    pinned = pinned_at(plan, number, streams)
+    pinned = pinned_at(plan, stop_index, streams)
     names = ("service", "picks", "keptopen", "hits")
     salts = Salts(*(salt_of(streams.take(f"traffic/{name}/{stop.name}")) for name in names))
     replicas = len(endpoints.replicas.node)
-    now = Queues(free=[idle_servers(station.places or station.servers) for _ in range(replicas)])
+    queues = Queues(free=[idle_servers(station.places or station.servers) for _ in range(replicas)])
     if stop.cores is not None:
-        now.sharing = [
-            Sharing(steps[0][1], list(steps[1:]), marks=np.minimum(slot_edges_s, end_s).tolist())
-            for steps, end_s in zip(stop.cores, endpoints.replicas.end_s, strict=True)
+        queues.sharing = [
+            Sharing(schedule[0][1], list(schedule[1:]), marks=np.minimum(slot_edges_s, end_s).tolist())
+            for schedule, end_s in zip(stop.cores, endpoints.replicas.end_s, strict=True)
         ]
     if station.changes:
         rng = streams.take(f"traffic/changes/{stop.name}")
-        now.disrupted = [disrupted_pod(stop, replica, rng, float(slot_edges_s[-1])) for replica in range(replicas)]
+        queues.disrupted = [disrupted_pod(stop, replica, rng, float(slot_edges_s[-1])) for replica in range(replicas)]
     if station.balancing == "roundRobin":
-        now.turns = np.zeros(nodes, np.int64)
-    return Stage(number=number, stop=stop, salts=salts, pinned=pinned, now=now)
+        queues.turns = np.zeros(nodes, np.int64)
+    return Stage(number=stop_index, stop=stop, salts=salts, pinned=pinned, now=queues)
 
 
-# ---- who answers -----------------------------------------------------------------------------------------------------
+# ---- picking endpoints ----------------------------------------------------------------------------------------------
 
 
 def found_by(
     stage: Stage, node: NDArray, at_s: NDArray, ident: NDArray, attempt: int = 0, *, external: bool = False
 ) -> NDArray:
-    """(connections,) what the callers on *node* find at *at_s*: a replica, or why there is none.
+    """Pick the replica index or target code for each connection that a caller on *node* makes at *at_s*.
 
-    Callers that take turns do so in order of time among the connections of one call, which are of one path.
+    Round-robin order is by time among the connections of this call, which all belong to one path.
     """
     endpoints = stage.stop.endpoints.for_callers(external=external)
     if len(at_s) == 0:
@@ -135,22 +136,22 @@ def found_by(
         pick = turn_pick(at_s, node, count, stage.now.turns)
     else:
         pick = chain_pick(uniforms(stage.salts.pick, ident, attempt), count)
-    picked = endpoints.target[epoch, pick]  # a pick of -1 is the last column: no endpoint
+    picked = endpoints.target[epoch, pick]  # a pick of -1 selects the last column, which is EMPTY
     for callers, view in views:
         picked[callers] = view.target[epoch[callers], pick[callers]]
     if not stage.pinned:
         return picked
     drawn = uniforms(stage.salts.connection, ident, attempt)
     pinned, connection = stage.pinned[external], (drawn * stage.stop.station.connections).astype(np.int64)
-    kept = pinned.found[np.searchsorted(pinned.times_s, at_s, side="right") - 1, node, connection]
-    return np.where(kept != EMPTY, kept, picked)
+    persistent = pinned.found[np.searchsorted(pinned.times_s, at_s, side="right") - 1, node, connection]
+    return np.where(persistent != EMPTY, persistent, picked)
 
 
-# ---- being served ----------------------------------------------------------------------------------------------------
+# ---- serving visits -------------------------------------------------------------------------------------------------
 
 
 def served(stage: Stage, batches: list[Batch], until_s: float) -> Served:
-    """Serve *batches*, all that arrive before *until_s*."""
+    """Serve *batches*, which hold all arrivals before *until_s*, and return the visits whose outcome is final."""
     if stage.now.sharing is not None:
         return _shared(stage, batches, until_s)
     if stage.now.disrupted is not None:
@@ -164,7 +165,10 @@ def served(stage: Stage, batches: list[Batch], until_s: float) -> Served:
 
 
 def joined(batches: list[Batch], name: str) -> NDArray:
-    """(visits,) the column *name* of all *batches*; not to be written to, as that of a single one is not copied."""
+    """Concatenate the column *name* of all *batches*.
+
+    Do not modify the result: a single batch's column is not copied.
+    """
     if len(batches) == 1:
         return getattr(batches[0], name)
     kind = float if name == "at_s" else np.int64
@@ -172,27 +176,27 @@ def joined(batches: list[Batch], name: str) -> NDArray:
 
 
 def _shared(stage: Stage, batches: list[Batch], until_s: float) -> Served:
-    """Visits that leave a shared stop before *until_s*; what sharing costs counts as waiting.
+    """Serve a CPU-bound stop, and return the visits that leave before *until_s*. Slowdown counts as waiting.
 
-    A visit that is still there then may yet be slowed by those who come later, and stays under way.
+    The other visits stay in flight, because later arrivals can still slow them down.
     """
     assert stage.now.sharing is not None
     at_s, replica, ident = (joined(batches, name) for name in ("at_s", "replica", "ident"))
     services = stage.services(ident)
-    who, when = [np.empty(0, np.int64)], [np.empty(0)]
-    for number, sharing in enumerate(stage.now.sharing):
-        mine = np.flatnonzero(replica == number)
-        mine = mine[np.argsort(at_s[mine], kind="stable")]
-        last_s = _last_s(stage, number, until_s)
-        left = sharing.advance(at_s[mine], services[mine], ident[mine], last_s)
-        who.append(left[0])
-        when.append(left[1])
+    idents, departures_s = [np.empty(0, np.int64)], [np.empty(0)]
+    for index, sharing in enumerate(stage.now.sharing):
+        rows = np.flatnonzero(replica == index)
+        rows = rows[np.argsort(at_s[rows], kind="stable")]
+        last_s = _last_s(stage, index, until_s)
+        left = sharing.advance(at_s[rows], services[rows], ident[rows], last_s)
+        idents.append(left[0])
+        departures_s.append(left[1])
     stage.now.under_way += batches
-    gone, place = leaving(stage, np.concatenate(who))
-    departures = np.concatenate(when)[place]
-    needed = stage.services(joined(gone, "ident"))
+    finished, position = leaving(stage, np.concatenate(idents))
+    departures = np.concatenate(departures_s)[position]
+    needed = stage.services(joined(finished, "ident"))
     return Served(
-        batches=gone,
+        batches=finished,
         services=needed,
         starts=departures - needed,
         departures=departures,
@@ -201,62 +205,65 @@ def _shared(stage: Stage, batches: list[Batch], until_s: float) -> Served:
 
 
 def _through_changes(stage: Stage, batches: list[Batch], until_s: float) -> Served:
-    """Visits that leave a stop whose servers pause, crash or change in number, before *until_s*."""
+    """Serve a stop whose servers pause, crash or change in number. Return the visits that leave before *until_s*."""
     assert stage.now.disrupted is not None
     at_s, replica, ident = (joined(batches, name) for name in ("at_s", "replica", "ident"))
     services = stage.services(ident)
     left = []
-    for number, disrupted in enumerate(stage.now.disrupted):
-        mine = np.flatnonzero(replica == number)
-        mine = mine[np.lexsort((ident[mine], at_s[mine]))]
-        arriving = customers(ident[mine], at_s[mine], services[mine])
-        left.append(disrupted.advance(arriving, _last_s(stage, number, until_s)))
+    for index, disrupted in enumerate(stage.now.disrupted):
+        rows = np.flatnonzero(replica == index)
+        rows = rows[np.lexsort((ident[rows], at_s[rows]))]
+        arriving = customers(ident[rows], at_s[rows], services[rows])
+        left.append(disrupted.advance(arriving, _last_s(stage, index, until_s)))
     stage.now.under_way += batches
     records = np.concatenate(left)
-    gone, place = leaving(stage, records["ident"])
-    records = records[place]
+    finished, position = leaving(stage, records["ident"])
+    records = records[position]
     begun = np.where(np.isnan(records["begun"]), records["departure"], records["begun"])
     services = np.where(records["lost"], records["departure"] - begun, records["service"])
     return Served(
-        batches=gone,
+        batches=finished,
         services=services,
-        starts=records["departure"] - services,  # what a pause or a second beginning costs counts as waiting
+        starts=records["departure"] - services,  # pauses and restarted work count as waiting
         departures=records["departure"],
         lost=records["lost"],
     )
 
 
 def _last_s(stage: Stage, replica: int, until_s: float) -> float:
-    """Up to when a replica is looked at: to its end where it dies before *until_s*, as no other visit can come then."""
+    """Return how far to advance *replica*: *until_s*, or inf if it ends by then, since no more visits can arrive."""
     return np.inf if stage.stop.endpoints.replicas.end_s[replica] <= until_s else until_s
 
 
-def leaving(stage: Stage, who: NDArray) -> tuple[list[Batch], NDArray]:
-    """Take the visits *who* (idents) from those under way: in batches, and the place of each in *who*."""
-    order = np.argsort(who)
-    known = who[order]
-    going, staying, places = [], [], [np.empty(0, np.int64)]
+def leaving(stage: Stage, idents: NDArray) -> tuple[list[Batch], NDArray]:
+    """Remove the visits with the IDs *idents* from those in flight.
+
+    Return their batches and each one's index in *idents*.
+    """
+    order = np.argsort(idents)
+    sorted_idents = idents[order]
+    finished, staying, positions = [], [], [np.empty(0, np.int64)]
     for batch in stage.now.under_way:
-        at = np.searchsorted(known, batch.ident).clip(max=max(len(known) - 1, 0))
-        gone = known[at] == batch.ident if len(known) else np.zeros(len(at), bool)
-        if gone.any():
-            going.append(batch if gone.all() else batch.where(gone))
-            places.append(order[at[gone]])
-        if not gone.all():
-            staying.append(batch.where(~gone) if gone.any() else batch)
+        index = np.searchsorted(sorted_idents, batch.ident).clip(max=max(len(sorted_idents) - 1, 0))
+        is_finished = sorted_idents[index] == batch.ident if len(sorted_idents) else np.zeros(len(index), bool)
+        if is_finished.any():
+            finished.append(batch if is_finished.all() else batch.where(is_finished))
+            positions.append(order[index[is_finished]])
+        if not is_finished.all():
+            staying.append(batch.where(~is_finished) if is_finished.any() else batch)
     stage.now.under_way = staying
-    return going, np.concatenate(places)
+    return finished, np.concatenate(positions)
 
 
 def _queued(stage: Stage, at_s: NDArray, services: NDArray, replica: NDArray) -> tuple[NDArray, NDArray]:
-    """Starts and departures of visits at the replicas of a station; NaN for those that find all places taken."""
+    """Return the start and departure times of visits in the FIFO queue of their *replica*; NaN if the queue is full."""
     station, free = stage.stop.station, stage.now.free
     if station.places is None:
         starts = fifo_lanes(at_s, services, replica, free, stage.compiled)
         return starts, starts + services
     starts, departures = np.empty(len(at_s)), np.empty(len(at_s))
-    for number, visits in by_replica(replica, len(free)):
-        starts[visits], departures[visits], free[number] = bounded_any_order(
-            at_s[visits], services[visits], free[number], station.servers, stage.compiled
+    for index, visits in by_replica(replica, len(free)):
+        starts[visits], departures[visits], free[index] = bounded_any_order(
+            at_s[visits], services[visits], free[index], station.servers, stage.compiled
         )
     return starts, departures

@@ -1,4 +1,4 @@
-"""What is counted while requests pass: sums and histograms by population and time; nothing grows with requests."""
+"""Accumulate sums and histograms by population and time slot. Memory does not grow with the number of requests."""
 
 import numpy as np
 from numpy.typing import NDArray
@@ -30,19 +30,32 @@ VISITS, TRAVEL, WAIT, SERVICE = range(4)
 
 
 class Tally:
-    """Counts by *key*: ``population * slots + slot``, where the slot is the stretch of time a request was sent in.
+    """The counters that both engines fill.
 
-    ``edges_s`` (slots + 1,) are where those begin and end.
+    A *key* is ``population * slots + slot``, for the slot in which a request was sent. ``edges_s`` bounds the slots.
 
-    ``outcomes`` (routes, causes, keys); ``histograms`` (routes, keys, BINS) and ``latency_s`` (routes, keys) of
-    answered requests; ``attempts`` (keys) by the slot each was sent in, those sent again too;
-    ``steps[route][step]`` (4, keys) visits and sums of travel, wait and service;
-    ``replicas[stop]`` (4, replicas, keys) the same by replica; ``answers`` (routes, keys) travel back to the user;
-    ``busy_s[stop]`` (replicas,) service actually done; ``held_s[stop]`` (replicas, keys) how long servers were taken,
-    where that is longer; ``moved_s[stop]`` (replicas, slots + 1) what to add to both for when work was done: requests
-    that are sent in one slot may be served in a later one, or after all of them; ``unserved[stop]`` (keys,) calls that
-    found an endpoint which hangs, refuses or is out of reach, ``unlisted[stop]`` those that found none;
-    ``warm_s[stop]`` (replicas,) when a cache that began empty was warm.
+    Attributes
+    ----------
+    sent, outcomes
+        Requests as (routes, keys), and their outcomes as (routes, causes, keys).
+    attempts
+        (keys,) requests including retries, each in the slot of its own send time.
+    histograms, latency_s, answers
+        For successful requests: latency as (routes, keys, BINS), its sum, and the sum of the response's travel time.
+    steps, replicas
+        Visits and the sums of their travel, wait and service times. ``steps[route][step]`` is (4, keys), and
+        ``replicas[stop]`` is (4, replicas, keys).
+    busy_s, last_s
+        By stop, (replicas,) the service actually performed, and when it last was.
+    held_s
+        (replicas, keys) how long servers were held, for stops that hold them. ``held`` maps stops to its indices.
+    moved_s
+        By stop, the (replicas, slots + 1) correction from work by send slot to work by the slot in which it was done.
+        The last column is the time after the run.
+    unserved, unlisted
+        By stop, (keys,) calls whose endpoint hung, refused or was unreachable, and calls that found no endpoint.
+    warm_s
+        By stop, (replicas,) when a cache that started cold was warm.
     """
 
     def __init__(self, plan: Plan, populations: int, edges_s: NDArray):
@@ -59,7 +72,7 @@ class Tally:
         self.replicas = [np.zeros((4, len(stop.endpoints.replicas.node), keys)) for stop in plan.stops]
         self.busy_s = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
         self.held_s = [np.zeros((len(stop.endpoints.replicas.node), keys)) for stop in plan.stops if stop.station.holds]
-        self.held = {number: place for place, number in enumerate(_holding(plan))}
+        self.held = {stop_index: position for position, stop_index in enumerate(_holding(plan))}
         self.moved_s = [np.zeros((len(stop.endpoints.replicas.node), len(edges_s))) for stop in plan.stops]
         self.unserved = [np.zeros(keys, np.int64) for _ in plan.stops]
         self.unlisted = [np.zeros(keys, np.int64) for _ in plan.stops]
@@ -67,43 +80,46 @@ class Tally:
         self.last_s = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
 
     def begin(self, cell: NDArray) -> None:
-        """Requests that are sent for the first time; *cell* is ``route * keys + key``."""
+        """Count requests that are sent for the first time. *cell* is ``route * keys + key`` for each."""
         self.sent += np.bincount(cell, minlength=self.sent.size).reshape(self.sent.shape)
 
     def attempt(self, key: NDArray) -> None:
-        """Requests that are sent, for the first time or again."""
+        """Count one attempt for each *key*, whether it is the first or a retry."""
         self.attempts += np.bincount(key, minlength=self.keys)
 
     def miss(self, stop: int, key: NDArray, is_listed: NDArray) -> None:
-        """Calls that no pod of *stop* serves; *is_listed* says which have found an endpoint."""
+        """Count calls that no pod of *stop* serves. *is_listed* marks those that found an endpoint."""
         self.unserved[stop] += np.bincount(key[is_listed], minlength=self.keys)
         self.unlisted[stop] += np.bincount(key[~is_listed], minlength=self.keys)
 
     def count(self, route: int, cause: int, key: NDArray) -> None:
-        """Requests that end for *cause*."""
+        """Count requests of *route* that end with *cause*, one for each *key*."""
         self.outcomes[route, cause] += np.bincount(key, minlength=self.keys)
 
     def answer(self, route: int, key: NDArray, latency_s: NDArray, travel_s: NDArray) -> None:
-        """Requests whose answer has reached the user."""
+        """Record the latency of successful requests, and the travel time of their responses."""
         cells = np.bincount(key * BINS + bins_of(latency_s), minlength=self.keys * BINS)
         self.histograms[route] += cells.reshape(self.keys, BINS).astype(np.int32)
         self.latency_s[route] += np.bincount(key, latency_s, self.keys)
         self.answers[route] += np.bincount(key, travel_s, self.keys)
 
     def visit(self, route: int, step: int, stop: int, cell: NDArray, sums: tuple[NDArray, NDArray, NDArray]) -> None:
-        """Visits of a step: *cell* is ``replica * keys + key``, *sums* are travel, wait and service of each."""
+        """Count visits to a step.
+
+        *cell* is ``replica * keys + key``, and *sums* are their travel, wait and service times.
+        """
         replicas = self.replicas[stop]
         size = replicas.shape[1] * self.keys
-        found = np.empty((4, size))
-        found[VISITS] = np.bincount(cell, minlength=size)
+        totals = np.empty((4, size))
+        totals[VISITS] = np.bincount(cell, minlength=size)
         for row, values in zip((TRAVEL, WAIT, SERVICE), sums, strict=True):
-            found[row] = np.bincount(cell, values, size) if values.any() else 0.0
-        by_replica = found.reshape(replicas.shape)
+            totals[row] = np.bincount(cell, values, size) if values.any() else 0.0
+        by_replica = totals.reshape(replicas.shape)
         replicas += by_replica
         self.steps[route][step] += by_replica.sum(axis=1)
 
     def work(self, stop: int, replica: NDArray, done_s: NDArray, departures_s: NDArray) -> None:
-        """Service done in each replica, and the latest time at which it was."""
+        """Add the service time *done_s* of each visit to its *replica*, and track each replica's latest departure."""
         busy = self.busy_s[stop]
         busy += np.bincount(replica, done_s, len(busy))
         np.maximum.at(self.last_s[stop], replica, departures_s)
@@ -111,7 +127,10 @@ class Tally:
     def move(
         self, stop: int, replica: NDArray, key: NDArray, begin_s: NDArray, end_s: NDArray, work_s: NDArray
     ) -> None:
-        """Count work for when it is done, evenly from *begin_s* to *end_s*."""
+        """Move work that ends after its request's slot to the slots in which it is done.
+
+        It is spread evenly over its interval.
+        """
         late = np.flatnonzero(end_s > self.key_ends_s.take(key))
         if len(late) == 0:
             return
@@ -122,7 +141,7 @@ class Tally:
         inside, shape = first == last, self.moved_s[stop].shape
         head_s = np.where(inside, work_s, rate * (edges_s[np.minimum(first + 1, slots)] - begin_s))
         tail_s = np.where(inside, 0.0, rate * (end_s - edges_s[last]))
-        changes = np.zeros((shape[0], slots + 2))  # of the rate of those that pass whole slots
+        changes = np.zeros((shape[0], slots + 2))  # changes in the work rate of visits that span whole slots
         for slot, sign in ((first + 1, 1.0), (np.maximum(last, first + 1), -1.0)):
             changes += np.bincount(replica * (slots + 2) + slot, sign * rate, changes.size).reshape(changes.shape)
         moved_s = self.moved_s[stop]
@@ -131,23 +150,27 @@ class Tally:
             moved_s += np.bincount(replica * shape[1] + slot, part_s, moved_s.size).reshape(shape)
 
     def note(self, stop: int, replica: int, noted_s: list[float], done_s: float) -> None:
-        """Count the work of a replica whose visits share it: up to each edge that was passed, and in all."""
+        """Move the work of a CPU-bound replica to the slots in which it was done.
+
+        *noted_s* is its cumulative work at each slot edge passed so far, and *done_s* its total.
+        """
         upto_s = np.full(len(self.edges_s), done_s)
         upto_s[: len(noted_s)] = noted_s
         by_request_s = self.replicas[stop][SERVICE, replica].reshape(-1, len(self.edges_s) - 1).sum(axis=0)
         self.moved_s[stop][replica, :-1] = np.diff(upto_s) - by_request_s
 
     def check(self, plan: Plan) -> None:
-        """Flow balance: every request sent ends once. Utilisation: no replica works more than it can."""
+        """Raise InvariantError unless every request has ended exactly once and no replica has exceeded its capacity."""
         ended = self.outcomes.sum(axis=1)
         if not np.array_equal(ended, self.sent):
             raise InvariantError(f"{int(self.sent.sum())} requests were sent and {int(ended.sum())} ended")
         for stop, busy_s, last_s in zip(plan.stops, self.busy_s, self.last_s, strict=True):
             replicas = stop.endpoints.replicas
-            could_s = stop.most * (np.minimum(last_s, replicas.end_s) - replicas.begin_s).clip(min=0.0)
-            if (busy_s > could_s * (1 + 1e-9) + 1e-9).any():
+            capacity_s = stop.most * (np.minimum(last_s, replicas.end_s) - replicas.begin_s).clip(min=0.0)
+            if (busy_s > capacity_s * (1 + 1e-9) + 1e-9).any():
                 raise InvariantError(f"{stop.name} works more than its servers can")
 
 
 def _holding(plan: Plan) -> list[int]:
-    return [number for number, stop in enumerate(plan.stops) if stop.station.holds]
+    """List the indices of the stops whose servers stay busy during downstream calls."""
+    return [index for index, stop in enumerate(plan.stops) if stop.station.holds]

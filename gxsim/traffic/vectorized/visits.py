@@ -1,4 +1,4 @@
-"""Visits of a stop in one piece of time: taken from its inbox, served and counted."""
+"""Serve and count the visits that reach one stop in one chunk of time."""
 
 from dataclasses import dataclass
 
@@ -9,12 +9,12 @@ from gxsim.traffic.vectorized.batches import Batch
 from gxsim.traffic.vectorized.stages import Served, Stage, joined, served
 from gxsim.traffic.vectorized.tally import FULL, LOST, Tally
 
-ROUNDINGS = 4  # of times of one visit, in the sums that are compared
+ROUNDINGS = 4  # floating-point roundings per visit in the sums of the Little's law check
 
 
 @dataclass(frozen=True, slots=True)
 class Departures:
-    """Visits of *batch* that are over: (visits,) when each left, and by cause which of them failed."""
+    """The finished visits of ``batch``, with their departure times and a mask of the failed ones for each cause."""
 
     batch: Batch
     at_s: NDArray
@@ -22,7 +22,7 @@ class Departures:
 
 
 def serve(stage: Stage, until_s: float, tally: Tally) -> list[Departures]:
-    """Serve what arrives at a stop before *until_s*, and count it; returns what is over."""
+    """Serve and count the visits that reach *stage* before *until_s*, and return those that have finished."""
     due, later = [], []
     for batch in stage.now.inbox:
         now = batch.at_s < until_s
@@ -37,25 +37,28 @@ def serve(stage: Stage, until_s: float, tally: Tally) -> list[Departures]:
 
 
 def _departures(stage: Stage, ended: Served, tally: Tally) -> list[Departures]:
-    """Count visits that are over, those cut short by the end of their pod too."""
+    """Count finished visits in *tally* and return them by batch.
+
+    Visits that outlast their pod are cut short and lost.
+    """
     if not ended.batches:
         return []
     at_s, replica = joined(ended.batches, "at_s"), joined(ended.batches, "replica")
     starts, departures, services = ended.starts, ended.departures, ended.services
     ends = stage.stop.endpoints.replicas.end_s[replica]
-    refused = np.isnan(starts)
-    cut = (departures > ends) & ~refused
-    if refused.any():
-        starts, departures = np.where(refused, at_s, starts), np.where(refused, at_s, departures)
-        services = np.where(refused, 0.0, services)
-    if cut.any():
+    rejected = np.isnan(starts)
+    interrupted = (departures > ends) & ~rejected
+    if rejected.any():
+        starts, departures = np.where(rejected, at_s, starts), np.where(rejected, at_s, departures)
+        services = np.where(rejected, 0.0, services)
+    if interrupted.any():
         departures = np.maximum(at_s, np.minimum(departures, ends))
         starts = np.minimum(starts, departures)
         services = departures - starts
-    lost = cut | ended.lost
+    lost = interrupted | ended.lost
     _present(stage, at_s, departures)
     tally.work(stage.number, replica, services, departures)
-    past, over = 0, []
+    past, finished = 0, []
     for batch in ended.batches:
         part = slice(past, past + len(batch.at_s))
         past = part.stop
@@ -64,10 +67,11 @@ def _departures(stage: Stage, ended: Served, tally: Tally) -> list[Departures]:
         tally.visit(batch.route, batch.step, stage.number, cell, sums)
         if stage.now.sharing is None:
             tally.move(stage.number, batch.replica, batch.key, starts[part], departures[part], services[part])
-        over.append(Departures(batch, departures[part], {LOST: lost[part], FULL: refused[part]}))
-    return over
+        finished.append(Departures(batch, departures[part], {LOST: lost[part], FULL: rejected[part]}))
+    return finished
 
 
 def _present(stage: Stage, at_s: NDArray, left_s: NDArray) -> None:
+    """Add the time that visits spent at *stage*, and its rounding error, for the Little's law check."""
     stage.now.present_s += float((left_s - at_s).sum())
     stage.now.rounding_s += ROUNDINGS * np.finfo(float).eps * len(left_s) * float(left_s.max(initial=0.0))

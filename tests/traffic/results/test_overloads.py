@@ -1,4 +1,4 @@
-"""Overload that comes and goes: when, by what, and what the first lines say. Three pods serve 50 requests/s each."""
+"""Test the timing, cause and summary of temporary overloads. Three pods serve 50 requests per second each."""
 
 from pathlib import Path
 from typing import Any

@@ -1,4 +1,4 @@
-"""``--runs`` of ``gxsim paths``, and what a single run of it says."""
+"""Test ``gxsim paths --runs``, and what a single run reports about its seed."""
 
 from pathlib import Path
 

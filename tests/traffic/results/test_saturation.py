@@ -1,4 +1,4 @@
-"""Saturation by the busiest pod, growing queues and a database's limit of connections, against closed forms."""
+"""Compare saturation of the busiest pod, growing queues and database connection limits with closed forms."""
 
 import dataclasses
 import json

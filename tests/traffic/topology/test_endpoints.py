@@ -1,4 +1,4 @@
-"""What callers know of endpoints and when, which of them they use, and what pods that stop refuse."""
+"""Test when callers learn of endpoint changes, which endpoints they use, and what stopping pods refuse."""
 
 from pathlib import Path
 
@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from gxsim.analysis.core.case import load
 from gxsim.analysis.scenario.paths import paths
 from gxsim.analysis.scenario.simulate import simulate
-from gxsim.kube.decode.pre_stop import SLEEP
+from gxsim.kube.decode.pods import SLEEP
 from gxsim.model.spec.users import HealthCheck
 from gxsim.report.traffic.problems import ProblemKind, find_problems
 from gxsim.simulation.dependencies.failover import _verdicts

@@ -1,4 +1,4 @@
-"""What feeds back: users who send again, threads and connections held until answers; against processes of SimPy."""
+"""Compare the event loop with SimPy processes, for user retries and for held threads and connections."""
 
 from pathlib import Path
 from typing import Any

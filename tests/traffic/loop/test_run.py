@@ -1,4 +1,4 @@
-"""The event loop comes to what the array functions do where both can play a plan, compiled or not."""
+"""Test that the event loop, compiled or interpreted, matches the vectorized engine on plans that both support."""
 
 from pathlib import Path
 from typing import Any

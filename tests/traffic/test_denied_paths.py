@@ -1,4 +1,4 @@
-"""Requests fail where a network policy refuses a hop: played by both engines, and in closed form."""
+"""Test that requests fail where a NetworkPolicy denies a hop, in both engines and in closed form."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -12,7 +12,7 @@ import yaml
 from gxsim.analysis.core.case import load
 from gxsim.analysis.core.start import started
 from gxsim.analysis.scenario.paths import PathsAnswer, paths
-from gxsim.analysis.scenario.refused_paths import refused_among, with_all_paths
+from gxsim.analysis.scenario.request_model import refused_among, with_all_paths
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
 from gxsim.report.render import render

@@ -1,4 +1,4 @@
-"""Which container's preStop hook decides when a pod refuses connections, and what is advised where pods stop."""
+"""Test which container's preStop hook decides when a pod refuses connections, and the fixes for stopping pods."""
 
 from pathlib import Path
 from typing import Any
@@ -8,7 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.scenario.paths import PathsAnswer
 from gxsim.analysis.snapshot.values import pause
-from gxsim.kube.decode.pre_stop import pre_stop_of
+from gxsim.kube.decode.pods import pre_stop_of
 from gxsim.model.k8s.pod import PreStop
 from gxsim.report.render import render
 from gxsim.report.traffic.problems import ProblemKind, find_problems

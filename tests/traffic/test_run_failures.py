@@ -1,4 +1,4 @@
-"""Requests behind an nginx upstream, across partitions, without DNS, and while they stop altogether."""
+"""Test requests behind an nginx upstream, across partitions, without DNS, and during a total outage."""
 
 from pathlib import Path
 from typing import Any

@@ -1,4 +1,4 @@
-"""Repeated visits, users who wait, retries at several levels, cold caches and rate limits, against closed forms."""
+"""Compare repeated visits, closed-loop users, nested retries, cold caches and rate limits with closed forms."""
 
 import math
 from pathlib import Path

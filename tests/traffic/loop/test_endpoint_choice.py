@@ -1,4 +1,4 @@
-"""Upstreams in the event loop do what a loop of one station does, which is written apart and kept simple."""
+"""Compare nginx upstreams in the event loop with a simple, independent reference for one station."""
 
 from functools import partial
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Requests on their way: what paths, failures, names and limits do to users."""
+"""Test how request paths, failures, DNS and rate limits affect users."""
 
 import dataclasses
 from collections.abc import Iterator

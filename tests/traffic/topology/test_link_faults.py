@@ -1,4 +1,4 @@
-"""Requests over links that are slow, lossy, thin or torn, and to pods that hang."""
+"""Test requests over links with delay, packet loss, limited bandwidth or a partition, and to hung pods."""
 
 from pathlib import Path
 from typing import Any

@@ -1,4 +1,4 @@
-"""What a model file can say about traffic: traces, bursts, changes of stations, upstreams, names and caches."""
+"""Test the traffic options of a Model: traces, bursts, station changes, upstreams, DNS and caches."""
 
 import math
 import re

@@ -1,4 +1,4 @@
-"""Computing pods on nodes that are short of CPU: fair shares, limits, and stresses that come and go."""
+"""Test CPU-bound pods on nodes that are short of CPU: fair shares, limits and temporary stress."""
 
 import dataclasses
 from pathlib import Path
