@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
 from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Tone, telling
 from gxsim.report.text.printable import printable_line
 from gxsim.report.text.terminal_table import Line, Span, lay_out, line_text
@@ -17,6 +18,7 @@ DEFAULT_WIDTH = 100  # when the output is not a terminal
 MAX_FIXES = 3
 MAX_CAVEAT_LINES = 2
 MIN_ROWS = 3  # shown even if a narrow terminal leaves no space for them
+DETAILS_POINTER = "Details: -v"
 SHELL_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|\S)+""")
 
 
@@ -98,7 +100,7 @@ def _closing(answer: Answer, screen: Screen) -> Iterator[Line]:
     caveats = ranked_caveats(answer, screen.namespace)
     if not screen.verbose:
         has_more = len(answer.fixes) > MAX_FIXES or any(fix.commands for fix in answer.fixes)
-        caveats = _pack(caveats, screen.width, has_details=has_more or answer.details is not tuple)
+        caveats = _pack(caveats, screen.width, has_details=answer.details is not tuple, has_hidden_fixes=has_more)
     for text in caveats:
         yield from _paragraph(text, screen.width, "quiet")
 
@@ -113,17 +115,25 @@ def _fix_commands(fix: Fix, width: int) -> Iterator[Line]:
         yield from ([Span(indent + text)] for text in fold_command(command, width - len(indent)))
 
 
-def _pack(caveats: Sequence[str], width: int, *, has_details: bool) -> list[str]:
-    """Fit the leading *caveats* into ``MAX_CAVEAT_LINES``, and point to ``-v`` for the rest."""
+def _pack(caveats: Sequence[str], width: int, *, has_details: bool, has_hidden_fixes: bool) -> list[str]:
+    """Fit the leading *caveats* into ``MAX_CAVEAT_LINES``, and point to ``-v`` for the rest.
+
+    Further tables alone do not justify a line, so they are mentioned only if the last line has space.
+    """
     for count in range(len(caveats), -1, -1):
         hidden = len(caveats) - count
-        pointer = [f"{hidden} more: -v"] if hidden else ["Details: -v"] if has_details else []
+        sentences = list(caveats[:count])
+        if hidden or has_hidden_fixes:
+            sentences.append(f"{counted(hidden, 'other caveat')}: -v" if hidden else DETAILS_POINTER)
         lines: list[str] = []
-        for sentence in (*caveats[:count], *pointer):
+        for sentence in sentences:
             if lines and width_of(f"{lines[-1]} {sentence}") <= width:
                 lines[-1] += f" {sentence}"
             else:
                 lines += wrapped(sentence, width)
+        has_space = bool(lines) and width_of(f"{lines[-1]} {DETAILS_POINTER}") <= width
+        if has_details and has_space and not (hidden or has_hidden_fixes):
+            lines[-1] += f" {DETAILS_POINTER}"
         if len(lines) <= MAX_CAVEAT_LINES or count == 1:  # the most important caveat is never dropped
             return lines
     return []

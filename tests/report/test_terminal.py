@@ -31,8 +31,14 @@ def test_table_is_cut_from_the_end_to_fit_the_screen(rows):
 
 def test_caveats_take_two_lines_and_count_the_rest():
     caveats = [f"{letter * 60}." for letter in "abcd"]
-    assert terminal_lines(answer(caveats=caveats))[2:] == [caveats[0], f"{caveats[1]} 2 more: -v"]
+    assert terminal_lines(answer(caveats=caveats))[2:] == [caveats[0], f"{caveats[1]} 2 other caveats: -v"]
     assert terminal_lines(answer(caveats=caveats), Screen(verbose=True))[2:] == caveats
+
+
+def test_the_pointer_to_details_takes_a_line_only_for_hidden_commands():
+    assert terminal_lines(answer(details=list)) == ["OUTAGE  Down."]
+    assert terminal_lines(answer(details=list, caveats=["A guess."]))[-1] == "A guess. Details: -v"
+    assert terminal_lines(answer(fixes=[Fix("Scale it.", ["kubectl scale"])]))[-1] == "Details: -v"
 
 
 def test_safeguard_precedes_a_destructive_command():

@@ -1,7 +1,6 @@
 """``gxsim lose``: simulate the failure of a node, zone or workload."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -102,8 +101,9 @@ def lose(
         arguments=[*question[1:], *(["--advise"] if advise else [])],
         command=in_documents(command, case) if view.output == Format.markdown else command,
         with_fixes=not (view.quiet or view.is_data),
+        is_written=out is not None,
     )
-    show_answer(answer if out is None else replace(answer, next_command=()), view)
+    show_answer(answer, view)
     if out is not None:
         _write_report(result, out, command)
     raise typer.Exit(1 if result.is_outage else 0)
@@ -111,8 +111,7 @@ def lose(
 
 def _write_report(result: "LossAnswer", folder: Path, command: tuple[str, ...]) -> None:
     """Write the page, tables and patches that ``gxsim run`` would write for the same failure."""
-    from gxsim.analysis.lose.lose import loss_run
     from gxsim.report.page import files
 
-    written = files.write(replace(loss_run(result), command=command), folder)
+    written = files.write_loss(result, folder, command=command)
     echo(f"Written: {files.summary(written, folder)}", err=True)

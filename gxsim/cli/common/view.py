@@ -77,7 +77,7 @@ def with_view(
         option("output", formats, formats.table, "-o", f"{output_help}."),
         option("json", bool, False, "", ""),  # alias of -o json
         option("table", str, "", "", TABLE_HELP),
-        option("quiet", bool, False, "-q", "Print only the verdict."),
+        option("quiet", bool, False, "-q", "Print only the verdict. Caveats about the input go to stderr."),
         option("verbose", bool, False, "-v", VERBOSE_HELP),
     ]
     if has_namespaces:

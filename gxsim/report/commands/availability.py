@@ -10,9 +10,18 @@ from operator import itemgetter
 from typing import Any
 
 from gxsim.analysis.availability.availability import BOUNDS, EXACT, Availability
-from gxsim.analysis.availability.recovery_times import AFTER_REPAIR, BEFORE_REPAIR, NOT_BY_ITSELF
 from gxsim.analysis.availability.subjects import PRODUCT, SUBJECT_KINDS, Subject
-from gxsim.analysis.availability.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE, RECOVERIES
+from gxsim.analysis.availability.tables import (
+    AFTER_REPAIR,
+    AVAILABILITY,
+    BEFORE_REPAIR,
+    CUT_SETS,
+    FAILURE_RATES,
+    FIX_FIRST,
+    IMPORTANCE,
+    NOT_BY_ITSELF,
+    RECOVERIES,
+)
 from gxsim.analysis.availability.words import minutes_text, percent_text
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.model.base.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
@@ -22,6 +31,7 @@ from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import fit_names, shorten
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP, PATH, SERVICE
+from gxsim.simulation.engine.components import ETCD
 from gxsim.util.units import counted, human_duration, listed
 
 Row = Mapping[str, Any]
@@ -125,7 +135,7 @@ def _headline(result: Availability) -> str:
         return f"No simulated failure causes downtime for {_count_subjects(members)}."
     if len(members) == 1:
         return f"{shorten(_display_name(members[0]), 40)} is down {downtime} a year ({availability} available)."
-    return f"At least one of {_count_subjects(members)} is down {downtime} a year ({availability} available)."
+    return f"Expect {downtime} of downtime a year across {_count_subjects(members)} ({availability} available)."
 
 
 def _count_subjects(keys: Collection[str]) -> str:
@@ -193,6 +203,11 @@ def _facts(result: Availability) -> Iterator[str]:
         while len(causes) > 1 and len(f"Top causes: {', '.join(causes)}.") > LINE_WIDTH:
             causes.pop()
         yield f"Top {plural(len(causes), 'cause', 'causes')}: {', '.join(causes)}."
+    if cut_set := _control_plane_cut_set(result):
+        cause, downtime = _short_cause(cut_set), minutes_text(cut_set["down_minutes"])
+        yield f"The control plane is down {downtime} a year because {cause} fails."
+    if names := _manual_recoveries(result):
+        yield f"Assumed to be restored by hand after a node failure: {fit_names(names, 46)}."
     overall = _overall(result)
     if overall and overall["may_be_down_minutes"] is not None:
         with_inferred = minutes_text(overall["may_be_down_minutes"])
@@ -200,15 +215,46 @@ def _facts(result: Availability) -> Iterator[str]:
             yield f"With inferred dependencies, downtime rises to {with_inferred} a year (see gxsim graph)."
 
 
+def _node_parts(result: Availability) -> set[str]:
+    return {f"node {node.name}" for node in result.case.cluster.nodes}
+
+
+def _control_plane_cut_set(result: Availability) -> Row | None:
+    """Return the single node failure that costs etcd its quorum for longest, if there is one."""
+    nodes = _node_parts(result)
+    cut_sets = (cut_set for cut_set in result.cut_sets.rows() if cut_set["parts"] in nodes)
+    return next((cut_set for cut_set in cut_sets if (cut_set["kind"], cut_set["subject"]) == (GROUP_KIND, ETCD)), None)
+
+
+def _manual_recoveries(result: Availability) -> list[str]:
+    nodes = _node_parts(result)
+    rows = (recovery for recovery in result.recovery_times.rows() if recovery["slowest_part"] in nodes)
+    return list(dict.fromkeys(recovery["workload"] for recovery in rows if recovery["back"] == NOT_BY_ITSELF))
+
+
 def _fixes(result: Availability) -> Iterator[Fix]:
     if down := _already_down(result):
         yield Fix(f"Restore {fit_names(down, 70)} first.")
+    savings = list(_saving_fixes(result))
+    yield from savings[:1]
+    if cut_set := _control_plane_cut_set(result):
+        yield Fix(f"Run 3 healthy control-plane nodes, so that etcd survives the loss of {_short_cause(cut_set)}.")
+    yield from savings[1:]
+
+
+def _saving_fixes(result: Availability) -> Iterator[Fix]:
     fix = next(result.fix_first.rows(), None)
     if fix is None or fix["gain_minutes"] < MIN_SAVING_MINUTES:
         return
     shares = {part["part"]: part["fussell_vesely"] for part in _overall_rows(result.importance.rows())}
     tied = [_short_component(part) for part, share in shares.items() if share >= (1 - TIE) * shares[fix["part"]]]
     saving = f"saves {minutes_text(fix['gain_minutes'])} a year{' each' if len(tied) > 1 else ''}"
+    recoveries = (recovery for recovery in result.recovery_times.rows() if recovery["slowest_part"] == fix["part"])
+    bare_pods = {pod.key for pod in result.case.cluster.pods if pod.owner is None and not pod.static}
+    workloads = {recovery["workload"] for recovery in recoveries}
+    if workloads and workloads <= bare_pods:
+        yield Fix(f"Replace the bare pod {fit_names(sorted(workloads), 34)} with a Deployment.")
+        return
     yield Fix(f"Remove the dependency on {fit_names(tied, 42)} ({saving}).")
     if fix["faster_gain_minutes"] >= MIN_SAVING_MINUTES:
         component = shorten(_short_component(fix["part"]), 44)

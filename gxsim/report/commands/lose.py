@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice
+from itertools import islice, pairwise
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.lose.immediate_impact import ImmediateImpact
@@ -11,7 +11,7 @@ from gxsim.analysis.remediation.advice_tables import advised_patches
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.loader.scenario.targets import DOMAIN, KINDS, Target
 from gxsim.model.k8s.names import is_in_namespace, name_in
-from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids
+from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, no_fix_facts
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import why_data_is_unknown
 from gxsim.report.common.view import Answer, Fix
@@ -26,7 +26,7 @@ from gxsim.report.failures.lose import (
 )
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.simulation.dependencies.outages import OutageKind
+from gxsim.simulation.dependencies.outages import OutageKind, find_outages
 from gxsim.simulation.dependencies.states import FAILS, STATES
 from gxsim.simulation.reasons import Cause, Reason, brief_text
 from gxsim.simulation.results.ranges import DURATION
@@ -38,25 +38,32 @@ AREA_KINDS = ("Zone", "Region", DOMAIN)
 
 
 def lose_answer(
-    result: LossAnswer, *, arguments: Sequence[str] = (), command: Sequence[str] = (), with_fixes: bool = True
+    result: LossAnswer,
+    *,
+    arguments: Sequence[str] = (),
+    command: Sequence[str] = (),
+    with_fixes: bool = True,
+    is_written: bool = False,
 ) -> Answer:
     """Report what a failure takes down, and how to prevent it.
 
     *arguments* repeat the question without its input, and *command* with it. Searching for fixes takes further runs,
-    which *with_fixes* can turn off.
+    which *with_fixes* can turn off. With *is_written*, the patches are on disk already.
     """
     impacts, advice = find_impacts(result), result.advice if with_fixes else {}
     headline, facts = _headline(result, impacts), list(_facts(result, impacts))
+    no_fix, arguments = no_fix_facts(advice), arguments or _default_arguments(result)
+    shown = MAX_FACTS - len(no_fix)
     is_only_at_risk = _shown_verdict(result) is Verdict.UNKNOWN and not result.on_unknown_nodes
     return Answer(
         verdict=_shown_verdict(result),
         status="AT RISK" if is_only_at_risk else "",
         headline=headline,
         table=impact_grid(impacts),
-        facts=facts[:MAX_FACTS],
-        fixes=[*advice_fixes(advice, command), *_pod_fixes(result)],
-        next_command=_next_command(result, arguments or _default_arguments(result)) if with_fixes else (),
-        caveats=[*_caveats(result), *facts[MAX_FACTS:]],
+        facts=[*facts[:shown], *no_fix],
+        fixes=[*advice_fixes(advice, command), *_bare_pod_fixes(result), *_pod_fixes(result)],
+        next_command=_next_command(result, arguments, is_written=is_written) if with_fixes else (),
+        caveats=[*_caveats(result), *facts[shown:]],
         details=lambda: [impact_details(impacts), *_detail_grids(result), *advice_grids(advice)],
         document=lambda: tables_document(
             "LoseResult", result.tables.values(), verdict=str(result.verdict), headline=headline
@@ -216,6 +223,8 @@ def _facts(result: LossAnswer, impacts: Sequence[Impact]) -> Iterator[str]:
     """Yield what the table does not show, most important first."""
     if result.taken_down and result.outages:
         yield f"The changes take down {listed(result.taken_down, 2)} even before the failure."
+    if result.namespace and (count := _count_down_elsewhere(result)):
+        yield f"At least {counted(count, 'Service')} in other namespaces {plural(count, 'goes', 'go')} down."
     yield from _data_facts(result)
     down = {service["service"] for service in result.lost}
     unanswered = (webhook.name for webhook in result.state.cluster.webhooks_of(down))
@@ -232,6 +241,18 @@ def _facts(result: LossAnswer, impacts: Sequence[Impact]) -> Iterator[str]:
         yield f"{lag['workload']} falls behind and fails its probe after {after}."
     if not any(impact.severity <= Severity.TEMPORARY for impact in impacts):
         yield from _connection_facts(result)
+    kinds = Counter(outage.kind for outage in result.outages)
+    if kinds[OutageKind.SERVICE] > 1 and (count := kinds[OutageKind.WORKLOAD]):
+        yield f"{counted(count, 'workload')} without a Service {plural(count, 'goes', 'go')} down too."
+
+
+def _count_down_elsewhere(result: LossAnswer) -> int:
+    """Count the Services outside the requested namespace that the failure takes down at once."""
+    if pods_on_unknown_nodes(result.state).any():
+        return 0
+    outages = find_outages(result.health, from_s=result.lost_s)
+    services = (outage for outage in outages if outage.kind is OutageKind.SERVICE and outage.start_s == result.lost_s)
+    return sum(not is_in_namespace(outage.name, result.namespace) for outage in services)
 
 
 def _data_facts(result: LossAnswer) -> Iterator[str]:
@@ -287,6 +308,12 @@ def _caveats(result: LossAnswer) -> Iterator[str]:
         yield f"Already NotReady: {listed(nodes, 2)}."
 
 
+def _bare_pod_fixes(result: LossAnswer) -> Iterator[Fix]:
+    bare = (pods for pods in result.missing_pods.rows() if pods["is_outage"] and pods["cause"] == Cause.BARE_POD)
+    if names := [name_in(pods["workload"]) for pods in bare]:
+        yield Fix(f"Run {listed(names, 2)} from a Deployment, so that a lost pod is recreated.")
+
+
 def _pod_fixes(result: LossAnswer) -> Iterator[Fix]:
     """Yield remedies for pods that lose their vote, or are not replaced although their Service stays up."""
     lost_quorums = {outage.name for outage in result.outages if outage.kind is OutageKind.QUORUM}
@@ -307,14 +334,15 @@ def _default_arguments(result: LossAnswer) -> list[str]:
     return arguments + [word for option, value in options.items() if value for word in (option, value)]
 
 
-def _next_command(result: LossAnswer, arguments: Sequence[str]) -> list[str]:
+def _next_command(result: LossAnswer, arguments: Sequence[str], *, is_written: bool) -> list[str]:
     if advice_caveats(result.advice):
         return [*arguments, "--advise"]
-    if advised_patches(result.advice):
+    if advised_patches(result.advice) and not is_written:
         return [*arguments, "--out", "fixes"]
     if result.runs_nothing:
         return []
-    return ["survive", *(["-n", result.namespace] if result.namespace else [])]
+    changes = (word for pair in pairwise(arguments) if pair[0] == "--with" for word in pair)
+    return ["survive", *(["-n", result.namespace] if result.namespace else []), *changes]
 
 
 def _grid(name: str, title: str, titles: Sequence[str], rows: Iterable[Sequence[str | Cell]], legend: str = "") -> Grid:

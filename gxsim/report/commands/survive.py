@@ -6,9 +6,8 @@ from typing import Any
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, TWO_NODES, ZONES, Method
-from gxsim.analysis.survive.score import score_text
 from gxsim.analysis.survive.score_gains import ScoreGains
-from gxsim.analysis.survive.survive import SELECTS_NO_POD, Survival
+from gxsim.analysis.survive.survive import Survival
 from gxsim.model.base.notes import ABOUT_OUTAGES, ABOUT_SERVERS
 from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.document import tables_document
@@ -16,18 +15,27 @@ from gxsim.report.common.unknown import groups_note
 from gxsim.report.common.view import Answer
 from gxsim.report.failures.score import score_fixes, score_grids, score_notes, search_notes
 from gxsim.report.failures.survive import (
+    already_down,
     area_noun,
     coverage_caveats,
     detail_grids,
     harmful_failures,
     harmful_pairs,
+    lost_foundations,
     main_grid,
 )
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP, PATH
 
 ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_SERVERS)
 MAX_FACTS = 3
+FOUNDATION_EFFECTS = {
+    CONTROL_PLANE.kind: "the control plane",
+    PATH: "user requests",
+    GROUP: "a quorum",
+    DNS.kind: "cluster DNS",
+}
 
 
 def survive_answer(
@@ -59,7 +67,7 @@ def survive_answer(
 
 def shown_verdict(result: Survival) -> Verdict:
     """Return the verdict on single nodes, raised by an ongoing outage or by damage short of an outage."""
-    if _already_down(result):
+    if already_down(result):
         return Verdict.PERMANENT_OUTAGE
     has_warnings = harmful_failures(result, ONE_NODE) or _unsafe_areas(result) or result.never_replaced
     return max(result.verdict, Verdict.WARNING) if has_warnings else result.verdict
@@ -75,11 +83,11 @@ def survive_headline(result: Survival) -> str:
         risk = "the only node is a single point of failure"
     elif unsafe:
         risk = f"{len(unsafe)} of {nodes} nodes {_single_points(len(unsafe))}"
-    if down := list(_already_down(result)):
+    if down := list(already_down(result)):
         ongoing = f"{down[0]} is down now" if len(down) == 1 else f"{down[0]} and {len(down) - 1} more are down now"
         return f"{ongoing}; {risk}." if risk else f"{ongoing}."
     if risk:
-        return f"{risk[0].upper()}{risk[1:]}."
+        return f"{risk[0].upper()}{risk[1:]}{_worst_loss(result) if nodes > 1 else ''}."
     if ONE_NODE not in result.possible:
         return "Single node failures were not simulated."
     if inconclusive := result.count(ONE_NODE, Method.INCONCLUSIVE):
@@ -89,14 +97,18 @@ def survive_headline(result: Survival) -> str:
     return f"No node is a single point of failure{scope}{f', but {reservation}' if reservation else ''}."
 
 
+def _worst_loss(result: Survival) -> str:
+    """Return a clause that names the most urgent cluster-wide outage, if any node failure causes one."""
+    lost = [lost_foundations(damage) for damage in result.unsafe()]
+    for kind, effect in FOUNDATION_EFFECTS.items():
+        if count := sum(kind in kinds for kinds in lost):
+            subject = "it" if len(lost) == 1 else str(count)
+            return f"; {subject} {plural(count, 'takes', 'take')} down {effect}"
+    return ""
+
+
 def _single_points(count: int) -> str:
     return plural(count, "is a single point of failure", "are single points of failure")
-
-
-def _already_down(result: Survival) -> dict[str, str]:
-    """Map what is down before any failure to its cause. A Service that selects no pod is a leftover, not an outage."""
-    services = {service["service"]: service["why"] for service in result.failing_before.rows()}
-    return {**result.down_before, **{name: why for name, why in services.items() if why != SELECTS_NO_POD}}
 
 
 def _unsafe_areas(result: Survival) -> list[str]:
@@ -122,15 +134,14 @@ def _reservation(result: Survival) -> str:
 
 
 def _facts(result: Survival) -> Iterator[str]:
-    for name, cause in islice(_already_down(result).items(), 1):
-        yield f"{name}: {cause}."
+    if main_grid(result).name != result.failing_before.name:
+        yield from (f"{name}: {cause}." for name, cause in islice(already_down(result).items(), 1))
     if result.runs_nothing:
         return
-    if summary := [*_resilience(result), *_score(result)]:
-        yield " ".join(summary)
-    if larger := [*_unsafe_areas(result), *_unsafe_pairs(result)]:
-        yield f"Larger failures that cause outages: {listed(larger)}."
-    if not _already_down(result) and len(result.failing_before):
+    yield from _resilience(result)
+    if larger := [*_area_outages(result), *_unsafe_pairs(result)]:
+        yield " ".join(larger)
+    if not already_down(result) and len(result.failing_before):
         yield f"Services that select no pods: {listed(result.failing_before.columns['service'], 2)}."
     if result.never_replaced:
         yield f"Pods of {listed(list(result.never_replaced), 2)} cannot restart; see gxsim check."
@@ -144,20 +155,29 @@ def _resilience(result: Survival) -> Iterator[str]:
     if result.resilient_percent is not None:
         count = len(result.resilient_services)
         bound = "At most " if count and result.count(ONE_NODE, Method.INCONCLUSIVE) else ""
-        verb = "survives" if 1 in (count, len(result.services)) else "survive"
-        yield f"{bound}{count} of {counted(len(result.services), 'Service')} {verb} every single node failure."
+        leftovers = set(result.failing_before.columns["service"]).difference(already_down(result))
+        total = len(result.services.keys() - leftovers)  # as lose counts them
+        if 0 < count == total and not bound:
+            yield "Every Service survives every single node failure."
+        elif count:
+            verb = plural(count, "survives", "survive")
+            yield f"{bound}{count} of {counted(total, 'Service')} {verb} every single node failure."
+        elif total:
+            yield "No Service survives every single node failure."
 
 
-def _score(result: Survival) -> Iterator[str]:
-    if (percent := result.score.percent) is not None:
-        yield f"Score: {score_text(percent)}."
+def _area_outages(result: Survival) -> Iterator[str]:
+    if areas := _unsafe_areas(result):
+        count = len(result.unsafe(ZONES)) + len(result.unsafe(REGIONS))
+        yield f"{listed(areas)} {_single_points(count)}."
 
 
 def _unsafe_pairs(result: Survival) -> Iterator[str]:
     if pairs := [pair for pair in harmful_pairs(result) if pair.outages]:
         possible = result.possible[TWO_NODES]
         is_complete = result.count(TWO_NODES, Method.SIMULATED, Method.SCREENED) == possible
-        yield f"{'' if is_complete else 'at least '}{len(pairs)} of {counted(possible, 'node pair')}"
+        share = f"{'' if is_complete else 'At least '}{len(pairs)} of {counted(possible, 'node pair')}"
+        yield f"{share} {plural(len(pairs), 'causes', 'cause')} {'additional ' if result.unsafe() else ''}outages."
 
 
 def _caveats(result: Survival) -> Iterator[str]:
@@ -177,8 +197,10 @@ def _caveats(result: Survival) -> Iterator[str]:
 
 
 def _next_command(result: Survival, options: Sequence[str]) -> list[str]:
+    if already_down(result):
+        return ["check"]
     for kind in (ONE_NODE, ZONES):
-        for worst in (result.unsafe(kind) or harmful_failures(result, kind))[:1]:
+        for worst in harmful_failures(result, kind)[:1]:
             return ["lose", worst.lost if kind == ONE_NODE else f"zone/{worst.failure.name}", *options]
     return ["lose", result.nodes[0], *options] if len(result.nodes) == 1 else []
 

@@ -13,7 +13,7 @@ from gxsim.analysis.outage.outages import MAJORITY
 from gxsim.analysis.remediation import fixes
 from gxsim.analysis.remediation.advice_tables import ADVICE
 from gxsim.analysis.remediation.describe import Change
-from gxsim.analysis.remediation.fixes import TOLERATION_S, FixKind
+from gxsim.analysis.remediation.fixes import TOLERATION_S, Code, FixKind
 from gxsim.analysis.remediation.recovery_actions import FORCE, RECOVERY_ACTIONS, RESTORE, RISKS, TAINT
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
@@ -95,6 +95,18 @@ def advice_caveats(tables: Mapping[str, Table]) -> list[str]:
     rows = tables[ADVICE.name].rows() if ADVICE.name in tables else ()
     untried = sum(not advice["is_tried"] and not advice["caveat"] for advice in rows)
     return [f"No fix was tried for {counted(untried, 'outage')}; use --advise."] if untried else []
+
+
+def no_fix_facts(tables: Mapping[str, Table]) -> list[str]:
+    """Say that the search found no fix, and whether it ruled out a forced deletion. Bare pods have a known fix."""
+    if ADVICE.name not in tables or advice_fixes(tables) or advice_caveats(tables):
+        return []
+    unfixed = [advice for advice in tables[ADVICE.name].rows() if advice["caveat"] != Code.BARE_POD.value]
+    if not unfixed:
+        return []
+    is_forced = FORCE in tables[RECOVERY_ACTIONS.name].columns["action"]
+    ruled_out = "; force-deleting pods does not help" if is_forced else ""
+    return [_fit(lambda names: f"No fix found for {names}{ruled_out} (-v).", _shortest_names(unfixed))]
 
 
 def advice_grids(tables: Mapping[str, Table]) -> list[Grid]:

@@ -1,5 +1,6 @@
 """Caveats about the input: a ranked short list for the default output, and a full table for ``-v``."""
 
+import textwrap
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 
@@ -21,6 +22,7 @@ from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, listed
 
 MAX_CAVEAT_LENGTH = 100
+MAX_ASSUMPTION_LENGTH = 180  # leaves the end of the second line for the pointer to -v
 MAX_SUBJECTS = 5  # per row of the notes table
 TITLES = {
     LEFT_OUT: "Skipped",
@@ -28,6 +30,10 @@ TITLES = {
     NO_EFFECT: "No effect",
     ASSUMED: "Assumed",
     UNKNOWN: "Unknown",
+}
+CONSEQUENCES = {  # of a missing kind whose role is not obvious
+    "EndpointSlice": "Services without a selector are not checked",
+    "Pod": "their placement is simulated",
 }
 
 
@@ -51,7 +57,9 @@ def input_gaps(beginning: Beginning, about: Collection[str] = ()) -> Iterator[st
     if skipped := [note for note in beginning.notes if note.category == LEFT_OUT]:
         yield _summarise(LEFT_OUT, skipped)
     if kinds := missing_kinds(beginning, about):
-        yield missing_kinds_caveat(kinds)
+        sentence = missing_kinds_caveat(kinds)
+        consequence = CONSEQUENCES.get(kinds[0]) if len(kinds) == 1 else None
+        yield f"{sentence.removesuffix('.')}, so {consequence}." if consequence else sentence
 
 
 def missing_kinds(beginning: Beginning, about: Collection[str]) -> list[str]:
@@ -103,6 +111,8 @@ def _summarise(category: str, notes: Sequence[Note]) -> str:
     if len(reasons) == 1:
         candidates = [*(f"{names} ({reasons[0]})" for names in candidates), *candidates]
     sentences = [f"{TITLES[category]}: {text}." for text in candidates]
+    if category == ASSUMED and len(notes) == 1:  # the name of an object does not say what is assumed about it
+        return textwrap.shorten(sentences[0], MAX_ASSUMPTION_LENGTH, placeholder=" …).")
     return next((text for text in sentences if len(text) <= MAX_CAVEAT_LENGTH), sentences[-1])
 
 

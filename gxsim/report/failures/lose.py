@@ -10,6 +10,7 @@ from enum import IntEnum, auto
 from typing import Any
 
 from gxsim.analysis.lose.result import LossAnswer
+from gxsim.analysis.outage.loss_reasons import OUTLASTS_S
 from gxsim.model.base.notes import ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_SERVERS
 from gxsim.model.k8s.names import name_in, namespace_in
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed
@@ -28,6 +29,7 @@ TABLE_WIDTH = 96  # 100 columns less the gaps
 MAX_CAUSE_WIDTH = 44
 MAX_WORKLOAD_NAME = 32  # operators generate longer names than those of their Services
 MAX_UNGROUPED_ROWS = 8
+MAX_OUTAGE_ROWS = 12  # about what the screen has left for the table
 DOWNTIME_CLASSES_S = (120.0, 900.0)
 PLACEMENT_CODES = (ReasonCode.ONLY_POD_AFFECTED, ReasonCode.BOTH_PODS_AFFECTED, ReasonCode.ALL_PODS_AFFECTED)
 REMARK_CODES = (ReasonCode.SLOW_RESTART, ReasonCode.VERBATIM)
@@ -101,6 +103,7 @@ class Impact:
     detail: str = ""
     services: tuple[str, ...] = ()
     dependants: int = 0
+    vertices: tuple[Vertex, ...] = ()
 
     @property
     def key(self) -> str:
@@ -114,27 +117,42 @@ def find_impacts(result: LossAnswer) -> list[Impact]:
     return sorted(impacts, key=lambda impact: (impact.severity, -impact.dependants, not impact.services))
 
 
+def outage_causes(result: LossAnswer) -> dict[Vertex, Impact]:
+    """Map each Service, workload and quorum that goes down to the impact that explains it."""
+    return {vertex: impact for impact in _OutageImpacts(result).impacts() for vertex in impact.vertices}
+
+
 def impact_grid(impacts: Sequence[Impact]) -> Grid:
     """Tabulate *impacts* with one line per row. If there are many, those with the same cause share a row."""
-    groups: dict[Any, list[Impact]] = {}
-    for impact in impacts:
-        is_grouped = impact.namespace and len(impacts) > MAX_UNGROUPED_ROWS
-        similarity = (impact.severity, impact.namespace, impact.label, impact.cause, _magnitude(impact))
-        key = similarity if is_grouped else impact
-        groups.setdefault(key, []).append(impact)
+    groups = _group_impacts(impacts)
     namespaces = {impact.namespace for impact in impacts} - {""}
     shared = namespaces.pop() if len(namespaces) == 1 else ""
-    effects = [(_downtime_cell(group), _fit_cause(group[0].cause)) for group in groups.values()]
+    effects = [(_downtime_cell(group), _fit_cause(group[0].cause)) for group in groups]
     downtime_width = max((len(downtime.text) for downtime, _ in effects), default=0)
     name_width = (
         TABLE_WIDTH - max(downtime_width, len("Downtime")) - max((len(cause) for _, cause in effects), default=0)
     )
-    rows = (
-        row(_name_cell(group, name_width, shared), *effect)
-        for group, effect in zip(groups.values(), effects, strict=True)
-    )
+    rows = (row(_name_cell(group, name_width, shared), *effect) for group, effect in zip(groups, effects, strict=True))
     columns = (Heading(f"Workload ({shared})" if shared else "Workload"), Heading("Downtime"), Heading("Cause"))
     return Grid(name="services", title="Impact", columns=columns, rows=tuple(rows))
+
+
+def _group_impacts(impacts: Sequence[Impact]) -> list[list[Impact]]:
+    """Group similar impacts if there are many. Permanent outages keep their own rows while there is space."""
+    similar: dict[Any, list[Impact]] = {}
+    for impact in impacts:
+        is_grouped = impact.namespace and len(impacts) > MAX_UNGROUPED_ROWS
+        similarity = (impact.severity, impact.namespace, impact.label, impact.cause, _magnitude(impact))
+        similar.setdefault(similarity if is_grouped else impact, []).append(impact)
+    groups: list[list[Impact]] = []
+    spare_rows = MAX_OUTAGE_ROWS - sum(group[0].severity <= Severity.TEMPORARY for group in similar.values())
+    for group in similar.values():
+        if group[0].severity <= Severity.PERMANENT and len(group) - 1 <= spare_rows:
+            spare_rows -= len(group) - 1
+            groups += ([impact] for impact in group)
+        else:
+            groups.append(group)
+    return groups
 
 
 def impact_details(impacts: Sequence[Impact]) -> Grid:
@@ -210,6 +228,8 @@ def _name_cell(group: Sequence[Impact], width: int, shared_namespace: str) -> st
     prefix = ""
     if namespace not in ("", shared_namespace):
         prefix = f"{namespace}/" if len(names) == 1 else f"{namespace}: "
+    if len(names) == 1 and len(prefix + names[0]) > width:
+        prefix = ""  # the name can be pasted only if it is whole
     return prefix + fit_names(names, max(width - len(prefix), 20))
 
 
@@ -226,8 +246,8 @@ class _OutageImpacts:
 
     def __init__(self, result: LossAnswer):
         self.result, self.graph, self.here = result, result.health.graph, failed_place(result)
-        causes = FirstCauses(result.health)
-        self.chains = {outage.vertex: causes.chain(outage.vertex, outage.start_s) for outage in result.outages}
+        self.causes = FirstCauses(result.health)
+        self.chains = {outage.vertex: self.causes.chain(outage.vertex, outage.start_s) for outage in result.outages}
         self.dependants = Counter(step.vertex for chain in self.chains.values() for step in chain[1:])
         self.figures = by_figure(result.ranges)
         self.services = {service["service"]: service for service in result.services.typed_rows()}
@@ -263,6 +283,7 @@ class _OutageImpacts:
             "downtimes_s": self._downtimes_s(outage),
             "label": label,
             "dependants": self.dependants[outage.vertex],
+            "vertices": (outage.vertex,),
         }
         return Impact(**defaults | fields)
 
@@ -275,9 +296,10 @@ class _OutageImpacts:
             return (outage.downtime_s,)
         return figure["low"], math.inf if permanent else figure["high"]
 
-    def _root_cause(self, outage: Outage) -> str:
-        """Name the Service or quorum at the end of the dependency chain; empty if there is none."""
-        needed = [step.vertex for step in self.chains[outage.vertex][1:] if step.vertex.kind in (SERVICE, GROUP)]
+    def _root_cause(self, outage: Outage, time_s: float | None = None) -> str:
+        """Name the Service or quorum at the end of the dependency chain, by default when the outage begins."""
+        chain = self.chains[outage.vertex] if time_s is None else self.causes.chain(outage.vertex, time_s)
+        needed = [step.vertex for step in chain[1:] if step.vertex.kind in (SERVICE, GROUP)]
         return _dependency_name(needed[-1]) if needed else ""
 
     def _dependant(self, outage: Outage, **fields: Any) -> Impact:
@@ -285,7 +307,7 @@ class _OutageImpacts:
         detail = brief_text(why(chain)) if chain else ""
         if afterwards := self.result.afterwards.get(outage.name):
             detail += f"; {afterwards}"
-        return self._impact(outage, cause=f"needs {root_cause}" if root_cause else detail, detail=detail, **fields)
+        return self._impact(outage, cause=f"depends on {root_cause}" if root_cause else detail, detail=detail, **fields)
 
     def _control_plane(self, outages: Sequence[Outage]) -> Impact:
         fields: dict[str, Any] = {"severity": Severity.CONTROL_PLANE, "name": "control plane"}
@@ -306,10 +328,12 @@ class _OutageImpacts:
                 cause = "their entry point is down"
             else:
                 root_causes = list(dict.fromkeys(filter(None, map(self._root_cause, group))))
-                cause = f"need {fit_names(root_causes, MAX_CAUSE_WIDTH - 5)}" if root_causes else "a dependency is down"
+                names = fit_names(root_causes, MAX_CAUSE_WIDTH - len("depend on "))
+                cause = f"depend on {names}" if root_causes else "a dependency is down"
             paths = ", ".join(outage.name for outage in group)
             name = f"{100 * share:.2g}% of requests" if share < 0.995 else "all requests"
-            yield self._impact(group[0], severity=Severity.USERS, name=name, cause=cause, detail=f"{paths}: {cause}")
+            detail = f"{paths}: {cause}"
+            yield self._impact(group[0], severity=Severity.USERS, name=name, cause=cause, detail=detail, vertices=())
 
     def _entry_point(self, outage: Outage) -> Impact:
         rates = {users.name: users.rate for users in senders(self.result.case.model)}
@@ -349,22 +373,33 @@ class _OutageImpacts:
         cause = short_cause(endpoints["why"], self.here, outlasts_failure=outlasts_failure)
         detail = brief_text(endpoints["why"])
         if outlasting := self.result.outlasting.get(outage.name):
-            cause, detail = f"{cause}, then a dependency", f"{detail}; then {outlasting}"
+            dependency = self._root_cause(outage, endpoints["none_to_s"] + OUTLASTS_S) or "a dependency"
+            causes = (f"{cause}; then waits for {dependency}", f"depends on {dependency}")
+            cause = next((text for text in causes if len(text) <= MAX_CAUSE_WIDTH), causes[-1])
+            detail = f"{detail}; then {outlasting}"
         elif endpoints["none_from_s"] > outage.start_s or self._root_cause(outage):
             dependant = self._dependant(outage, **fields)
             return replace(dependant, detail="; ".join(dict.fromkeys([dependant.detail, detail])))
         return self._impact(outage, cause=cause, detail=detail, **fields)
 
     def _merge(self, group: Sequence[Impact], backends: Sequence[Vertex]) -> Impact:
-        """Combine the Services of one workload. They take its name unless it has another Service that stays up."""
+        """Combine the Services of one workload. They take its name unless it has another Service that stays up.
+
+        A name that belongs only to a Service is marked ``svc/``, so that kubectl finds it.
+        """
         services = tuple(service for impact in group for service in impact.services)
         name = min((impact.name for impact in group), key=len)
         workload, *others = backends
         is_whole = not others and {service.key for service in self.graph.selecting(workload)} <= set(services)
+        if is_whole and len(workload.name) <= MAX_WORKLOAD_NAME:
+            name = workload.name
+        elif services and all(name != backend.name for backend in backends):
+            name = f"svc/{name}"
         return replace(
             group[0],
-            name=workload.name if is_whole and len(workload.name) <= MAX_WORKLOAD_NAME else name,
+            name=name,
             services=services,
+            vertices=tuple(vertex for impact in group for vertex in impact.vertices),
             downtimes_s=tuple(value for impact in group for value in impact.downtimes_s),
             dependants=max(impact.dependants for impact in group),
         )
@@ -434,7 +469,7 @@ def _at_risk(result: LossAnswer) -> Iterator[Impact]:
         vertex = vertices[failing["kind"], failing["object"]]
         chain = [step.vertex for step in causes.chain(vertex, failing["from_s"])[1:]]
         needed = [_dependency_name(link) for link in chain if link.kind in (SERVICE, GROUP)]
-        cause = f"may need {needed[-1]}" if needed else brief_text(failing["why"])
+        cause = f"may depend on {needed[-1]}" if needed else brief_text(failing["why"])
         is_workload = bool(vertex.namespace)
         yield Impact(
             severity=Severity.AT_RISK,

@@ -10,7 +10,7 @@ from gxsim.analysis.survive.score_gains import SCORE_GAINS, ScoreGains
 from gxsim.model.k8s.names import name_in
 from gxsim.report.common.advice import as_sentence, instruction
 from gxsim.report.common.view import Fix
-from gxsim.report.text.formatting import counted, listed
+from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 
 MAX_NAMES = 4
@@ -44,9 +44,8 @@ def score_fixes(gains: ScoreGains, command: Sequence[str]) -> Iterator[Fix]:
     """Yield the fixes that raise the score most. With the words of *command*, each shows how to simulate it."""
     for gain in gains.table.typed_rows():
         step = instruction(gain["change"], name_in(gain["workload"]))
-        summary = as_sentence(f"{step} (prevents {counted(gain['outages_avoided'], 'outage')})")
         commands = [f"{shlex.join(command)} {gain['options']}"] if command else []
-        yield Fix(" ".join([summary, *map(as_sentence, gain["caveat"].items)]), commands)
+        yield Fix(" ".join(map(as_sentence, [step, *gain["caveat"].items])), commands)
 
 
 def score_grids(score: Score, gains: ScoreGains) -> Iterator[Grid]:
@@ -61,6 +60,12 @@ def score_grids(score: Score, gains: ScoreGains) -> Iterator[Grid]:
     rows = tuple(row(item["service"], *_score_cells(item), _stopped_by(item)) for item in score.services.rows())
     columns = headings(SERVICE_SCORES, "service", "score_percent", "at_worst_percent", "stopped_by")
     yield Grid(name=SERVICE_SCORES.name, title="Score by Service", columns=columns, rows=rows)
+    rows = tuple(
+        row(gain["workload"], gain["change"], score_text(gain["score_with_change_percent"]))
+        for gain in gains.table.rows()
+    )
+    columns = (Heading("Workload"), Heading("Fix", stays=True), Heading("Score", numeric=True, stays=True))
+    yield Grid(name=SCORE_GAINS.name, title="Score with each fix", columns=columns, rows=rows)
     rows = tuple(row(text) for text in gains.refused)
     yield Grid(name=SCORE_GAINS.name, title="Workloads without a fix", columns=(Heading("Reason"),), rows=rows)
 

@@ -1,7 +1,7 @@
 """The tables of ``gxsim survive``: the damage of each failure, worst first."""
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -18,17 +18,19 @@ from gxsim.analysis.outage.damage import (
     ScreenedOutage,
     worst_first,
 )
-from gxsim.analysis.survive.survive import REGION, ZONE_LABELS, Survival
+from gxsim.analysis.survive.survive import REGION, SELECTS_NO_POD, ZONE_LABELS, Survival
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, usage_note
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent
-from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.grid import Cell, Grid, Heading, row, telling
 from gxsim.report.text.short_names import fit_names
-from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE
+from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, GROUP, PATH, SERVICE
 from gxsim.simulation.dependencies.states import FAILS, STATES
 from gxsim.simulation.reasons.causes import text_of_cause
 
 LOADS = ("requests", "limits", "usage")
-NAME_AND_IMPACT_WIDTH = 72  # what the two columns of counts and the gaps leave of 100
+FOUNDATIONS = (CONTROL_PLANE.kind, PATH, GROUP, DNS.kind)  # most urgent first, as in the table of lose
+MAX_ELECTION_S = 60.0
+TABLE_WIDTH = 82  # what the column "Stay down" and the gaps leave of 100
 MIN_IMPACT_WIDTH = 24
 MAX_OWNERS_WIDTH = 18
 
@@ -43,7 +45,31 @@ def area_noun(result: Survival, kind: str) -> str:
 
 def harmful_failures(result: Survival, kind: str) -> list[Damage]:
     """List the failures of a *kind* that do any damage, worst first."""
-    return worst_first(damage for damage in result.damages if damage.kind == kind and any(damage.severity))
+    return most_urgent_first(damage for damage in result.damages if damage.kind == kind and any(damage.severity))
+
+
+def most_urgent_first(damages: Iterable[Damage]) -> list[Damage]:
+    """Sort by damage, but begin with what affects the whole cluster: control plane, requests, quorums and DNS."""
+
+    def urgency(damage: Damage) -> tuple[bool, ...]:
+        lost = lost_foundations(damage)
+        return tuple(kind in lost for kind in FOUNDATIONS)
+
+    return sorted(worst_first(damages), key=urgency, reverse=True)
+
+
+def lost_foundations(damage: Damage) -> set[str]:
+    """Return the kinds of ``FOUNDATIONS`` that *damage* takes down. A leader election does not count."""
+    lasting = (
+        outage
+        for outage in damage.outages
+        if outage.is_permanent or isinstance(outage, ScreenedOutage) or outage.observed_s > MAX_ELECTION_S
+    )
+    kinds = {outage.vertex.kind for outage in lasting}
+    for failing in damage.causes:
+        if failing["state"] == STATES[FAILS] and (failing["to_s"] is None or failing["kind"] == DNS.kind):
+            kinds.add(failing["kind"])
+    return kinds.intersection(FOUNDATIONS)
 
 
 def harmful_pairs(result: Survival) -> list[Damage]:
@@ -54,7 +80,13 @@ def harmful_pairs(result: Survival) -> list[Damage]:
         known = {name for single in alone for name in (*single.may_fail, *(outage.name for outage in single.services))}
         may_fail = tuple(name for name in pair.may_fail if name not in known)
         pairs.append(replace(pair, outages=pair.beyond(singles), may_fail=may_fail))
-    return worst_first(pair for pair in pairs if pair.outages or pair.may_fail)
+    return most_urgent_first(pair for pair in pairs if pair.outages or pair.may_fail)
+
+
+def already_down(result: Survival) -> dict[str, str]:
+    """Map what is down before any failure to its cause. A Service that selects no pod is a leftover, not an outage."""
+    services = {service["service"]: service["why"] for service in result.failing_before.rows()}
+    return {**result.down_before, **{name: why for name, why in services.items() if why != SELECTS_NO_POD}}
 
 
 def main_grid(result: Survival) -> Grid:
@@ -62,7 +94,10 @@ def main_grid(result: Survival) -> Grid:
     damages = harmful_failures(result, ONE_NODE)
     if not result.unsafe():
         areas = [*result.unsafe(ZONES), *result.unsafe(REGIONS)]
-        damages = [*areas, *damages] or harmful_pairs(result)
+        damages = [*areas, *damages]
+    if not damages and already_down(result):
+        return telling(_already_down_grid(result))
+    damages = damages or harmful_pairs(result)
     return _damage_grid(result, "Failures that do damage", damages)
 
 
@@ -74,14 +109,17 @@ def describe_impact(damage: Damage, width: int) -> str:
         return ", ".join([*at_risk, *missing])
     downtimes_s = [_downtime_s(outage) for outage in damage.outages if not isinstance(outage, ScreenedOutage)]
     suffix = f" ({approximate_range(downtimes_s)})" if downtimes_s and math.inf not in downtimes_s else ""
-    ranked = sorted(damage.outages, key=_outage_rank)
-    return fit_names(list(dict.fromkeys(map(_short_name, ranked))), width - len(suffix)) + suffix
+    dns = {failing["needs"] for failing in damage.causes if failing["kind"] == DNS.kind}
+    ranked = sorted(damage.outages, key=lambda outage: _outage_rank(outage, dns))
+    names = ["cluster DNS" if outage.vertex.written in dns else _short_name(outage) for outage in ranked]
+    return fit_names(names, width - len(suffix)) + suffix
 
 
-def _outage_rank(outage: AnyOutage) -> tuple[bool, ...]:
+def _outage_rank(outage: AnyOutage, dns: Collection[str]) -> tuple[bool, ...]:
     kind = outage.vertex.kind
     is_twin = outage.name.endswith("-headless")  # by convention, the second Service of a workload
-    return kind != CONTROL_PLANE.kind, kind not in QUORUM_KINDS, is_twin, kind != SERVICE
+    is_later = not outage.is_permanent and outage.vertex.written not in dns
+    return kind != CONTROL_PLANE.kind, kind not in QUORUM_KINDS, is_later, is_twin, kind != SERVICE
 
 
 def _downtime_s(outage: AnyOutage) -> float:
@@ -100,13 +138,20 @@ def _failure_name(result: Survival, damage: Damage) -> str:
     return " + ".join(damage.nodes)
 
 
+def _count_outages(damage: Damage) -> str:
+    """Count everything that goes down, and the Services among it, which is the number that ``lose`` reports."""
+    total, services = len(damage.outages), len(damage.services)
+    return f"{total} ({counted(services, 'Service')})" if 0 < services < total else str(total)
+
+
 def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend: str = "") -> Grid:
     names = [_failure_name(result, damage) for damage in damages]
-    width = NAME_AND_IMPACT_WIDTH - max(map(len, names), default=0)
+    counts = [_count_outages(damage) for damage in damages]
+    width = TABLE_WIDTH - max(map(len, names), default=0) - max(map(len, ["Outages", *counts]))
     is_single = all(damage.kind == ONE_NODE for damage in damages)
     columns = [
         Heading("Node" if is_single else "Failure"),
-        Heading("Services down", stays=True),
+        Heading("Outages", stays=True),
         Heading("Stay down", stays=True),
         Heading("Impact", stays=True),
     ]
@@ -114,14 +159,13 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
         columns.append(Heading("Owners", stays=True))
         width -= MAX_OWNERS_WIDTH + 2
     rows = []
-    for name, damage in zip(names, damages, strict=True):
-        permanent = sum(outage.is_permanent for outage in damage.services)
-        is_severe = any(outage.is_permanent for outage in damage.outages)
+    for name, count, damage in zip(names, counts, damages, strict=True):
+        permanent = sum(outage.is_permanent for outage in damage.outages)
         cells: list[str | Cell] = [
             name,
-            str(len(damage.services)),
+            count,
             str(permanent) if damage.method == Method.SIMULATED else UNKNOWN_CELL,
-            Cell(describe_impact(damage, max(width, MIN_IMPACT_WIDTH)), "bad" if is_severe else "warn"),
+            Cell(describe_impact(damage, max(width, MIN_IMPACT_WIDTH)), "bad" if permanent else "warn"),
         ]
         if result.owner_label:
             cells.append(fit_names(result.owners_of(damage.outages), MAX_OWNERS_WIDTH) or "–")
@@ -147,7 +191,7 @@ def _already_down_grid(result: Survival) -> Grid:
     rows = [row(name, why, "") for name, why in result.down_before.items()]
     rows += [row(service["service"], service["why"], service["owner"]) for service in result.failing_before.rows()]
     rows += [row(name, "down at times without any failure", "") for name in result.anyway]
-    columns = (Heading("Object"), Heading("Cause", stays=True), Heading("Owner"))
+    columns = (Heading("Already down", stays=True), Heading("Cause", stays=True), Heading("Owner"))
     return Grid(name="failing_before", title="Already down", columns=columns, rows=tuple(rows))
 
 

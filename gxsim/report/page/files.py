@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -52,18 +53,27 @@ def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True)
     --------
     >>> gxsim.write(gxsim.run("gx/node-loss"), "out/node-loss")  # doctest: +SKIP
     """
+    if isinstance(result, Result):
+        return _write_run(result, folder, page=page)
+    return write_loss(result, folder, page=page)
+
+
+def write_loss(loss: LossAnswer, folder: str | Path, *, page: bool = True, command: tuple[str, ...] = ()) -> list[Path]:
+    """Write *loss* like the run of the same failure. With the words of *command*, each fix shows how to simulate it."""
+    from gxsim.analysis.lose.lose import loss_run
+
+    return _write_run(replace(loss_run(loss), command=command), folder, page=page, loss=loss)
+
+
+def _write_run(result: Result, folder: str | Path, *, page: bool, loss: LossAnswer | None = None) -> list[Path]:
     from gxsim.report.commands.run import run_answer  # start-up time: other commands only need the helpers below
 
-    if not isinstance(result, Result):
-        from gxsim.analysis.lose.lose import loss_run
-
-        result = loss_run(result)
     content = run_answer(result, with_fixes=False).document()
     texts = {DOCUMENT: document.lines(content) + "\n", **table_files(result.tables)}
     if page:
         from gxsim.report.page.html import render
 
-        texts[PAGE] = render(result)
+        texts[PAGE] = render(result, loss)
     return write_texts(texts | patch_files(advised_patches(result.advice)), Path(folder), result.case)
 
 

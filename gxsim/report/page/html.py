@@ -4,11 +4,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.scenario.result import Result
 from gxsim.report.charts.time_axis import STEPS_S, all_marks, spans
+from gxsim.report.commands.lose import lose_answer
 from gxsim.report.commands.run import describe_faults, impact_answer
 from gxsim.report.common.advice import in_documents
 from gxsim.report.common.recorded import recorded_lines
+from gxsim.report.common.view import Answer
 from gxsim.report.files.answer_page import page_context
 from gxsim.report.page.dashboards import dashboard_section
 from gxsim.report.page.details import page_details
@@ -17,6 +20,7 @@ from gxsim.report.page.plots import PODS_BY_NODE, TIMELINE, Chart, page_charts
 from gxsim.report.page.tiles import tiles
 from gxsim.report.run.expectations import describe_expectations
 from gxsim.report.run.impact import Impact
+from gxsim.report.text.formatting import duration
 from gxsim.report.text.grid import Grid, telling
 from gxsim.report.text.templating import render_page
 
@@ -41,21 +45,28 @@ class Section(NamedTuple):
     source: str
 
 
-def render(result: Result) -> str:
-    """Return the page. A large result is cut to ``MAX_BYTES``, and the page says where."""
+def render(result: Result, loss: LossAnswer | None = None) -> str:
+    """Return the page. A large result is cut to ``MAX_BYTES``, and the page says where.
+
+    If *result* is the run of a *loss*, the page has the verdict, table and fixes that ``gxsim lose`` prints.
+    """
     impact, scenario = Impact(result, result.namespace), result.case.scenario
-    answer = impact_answer(impact, command=in_documents(result.command, result.case))
-    table = impact.grid(names_width=MAX_NAMES_LENGTH)
-    context = page_context(replace(answer, table=table, facts=recorded_lines(scenario)))
+    command = in_documents(result.command, result.case)
+    answer = impact_answer(impact, command=command)
+    answer = replace(answer, table=impact.grid(names_width=MAX_NAMES_LENGTH), facts=recorded_lines(scenario))
+    context = page_context(answer if loss is None else _as_loss(answer, loss, command))
+    is_until_repair = loss is not None and loss.duration_s is None
     details = [grid for grid in context.pop("details") if grid.name != "recorded"]
     details += map(telling, page_details(result))
     context |= {
         "name": scenario.name,
         "question": scenario.question or scenario.name,
-        "faults": describe_faults(result),
+        "faults": describe_faults(result)
+        if loss is None
+        else f"Simulated {duration(scenario.horizon_s - loss.lost_s)}.",
         "expectations": describe_expectations(result),
         "passed": result.passed,
-        "tiles": tiles(impact),
+        "tiles": tiles(impact, is_until_repair=is_until_repair),
         "seed": result.seed,
         "digests": sorted(result.case.digests.items()),
     }
@@ -66,6 +77,12 @@ def render(result: Result) -> str:
         if len(page.encode()) < MAX_BYTES:
             break
     return page
+
+
+def _as_loss(answer: Answer, loss: LossAnswer, command: Sequence[str]) -> Answer:
+    """Return the summary of *loss* with the details of its run."""
+    summary = lose_answer(loss, command=command)
+    return replace(summary, next_command=(), details=answer.details, beginning=answer.beginning, about=answer.about)
 
 
 def _scaled_context(result: Result, details: Sequence[Grid], scale: float) -> dict[str, Any]:

@@ -29,9 +29,10 @@ class Tile(NamedTuple):
     tone: Tone = ""
 
 
-def tiles(impact: Impact) -> list[Tile]:
-    """Return the tiles of the first run."""
-    return [build(impact) for build in (_services_down, _longest_outage, _detection, _pending, _data_loss)]
+def tiles(impact: Impact, *, is_until_repair: bool = False) -> list[Tile]:
+    """Return the tiles of the first run. With *is_until_repair*, its end stands for a repair that is still to come."""
+    longest = _longest_outage(impact, is_until_repair=is_until_repair)
+    return [_services_down(impact), longest, _detection(impact), _pending(impact), _data_loss(impact)]
 
 
 def _names(impact: Impact, effects: list[Effect]) -> str:
@@ -49,10 +50,12 @@ def _services_down(impact: Impact) -> Tile:
         item.is_baseline and item.verdict is not Verdict.OK for item in impact.effects if item.topic is Topic.SERVICE
     )
     note = f"{already} more {plural(already, 'was', 'were')} already down" if already else "at any time"
+    if impact.ongoing and already:
+        return Tile(title, value, note, "bad")
     return Tile(title, value, note, "good" if impact.service_count else "")
 
 
-def _longest_outage(impact: Impact) -> Tile:
+def _longest_outage(impact: Impact, *, is_until_repair: bool) -> Tile:
     title = "Longest outage"
     if not impact.outages:
         if impact.verdict >= Verdict.OUTAGE or impact.verdict is Verdict.UNKNOWN:
@@ -61,6 +64,8 @@ def _longest_outage(impact: Impact) -> Tile:
     worst = max(impact.outages, key=lambda item: (item.verdict, round(item.downtime_s), not item.needs))
     downtime = approximate_duration(worst.downtime_s)
     if worst.verdict is Verdict.PERMANENT_OUTAGE:
+        if is_until_repair:
+            return Tile(title, "until repair", impact.title(worst), "bad")
         return Tile(title, "ongoing", f"{impact.title(worst)}, {downtime} so far", "bad")
     return Tile(title, downtime, impact.title(worst), "bad")
 

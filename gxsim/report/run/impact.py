@@ -22,6 +22,7 @@ MAX_HEADLINE_LENGTH = 88
 CLAUSE_NAMES_WIDTH, COLUMN_GAPS = 36, 4
 OTHERS_WIDTH, MAX_NAMES_WIDTH = len(", 12 others"), 46  # a long name may widen its column this far
 NAMED_BY_NOUN = (Topic.FAULT, Topic.REQUESTS, Topic.CHANNEL)  # their titles can be capitalised
+ONGOING_TOPICS = (Topic.CONTROL_PLANE, Topic.QUORUM, Topic.SERVICE, Topic.WORKLOAD)
 TITLES = {
     graph.GROUP: "{} quorum",
     graph.CHANNEL: "channel {}",
@@ -49,8 +50,16 @@ class Impact:
 
     @property
     def verdict(self) -> Verdict:
-        """The worst effect, whether or not the scenario expects it."""
-        return max((effect.verdict for effect in self.caused), default=Verdict.OK)
+        """The worst effect or ongoing outage, whether or not the scenario expects it."""
+        return max((effect.verdict for effect in (*self.caused, *self.ongoing)), default=Verdict.OK)
+
+    @property
+    def ongoing(self) -> list[Effect]:
+        """What is down from start to end in a snapshot with NotReady nodes. As in ``lose``, that is an incident."""
+        if all(node.ready for node in self.result.case.cluster.nodes):
+            return []
+        down = (effect for effect in self.effects if effect.is_baseline and effect.topic in ONGOING_TOPICS)
+        return [effect for effect in down if effect.verdict is Verdict.PERMANENT_OUTAGE]
 
     @property
     def services_down(self) -> list[Effect]:
@@ -106,6 +115,8 @@ class Impact:
         """Sum up the worst effects in one sentence."""
         if self.verdict is Verdict.OK:
             return self._all_clear()
+        if all(effect.verdict < self.verdict for effect in self.caused):
+            return self._ongoing_headline()
         clauses, worst = list(self._outage_clauses()), self.caused[0]
         if not any(outage.verdict is self.verdict for outage in self.outages):
             clauses = list(dict.fromkeys([self._clause(worst), *clauses]))
@@ -121,6 +132,11 @@ class Impact:
         names = list(dict.fromkeys(map(self.title, alike)))
         fitting = (text for count in (3, 2) if len(text := listed(names, count)) <= CLAUSE_NAMES_WIDTH)
         return worst.clause.replace(NAMES, next(fitting, listed(names, 2)))
+
+    def _ongoing_headline(self) -> str:
+        names = list(dict.fromkeys(map(self.title, self.ongoing)))
+        ongoing = f"{listed(names, 2)} {plural(len(names), 'is', 'are')} already down"
+        return f"{ongoing}; {next(self._outage_clauses(), 'nothing else goes down')}."
 
     def _all_clear(self) -> str:
         if degraded := sum(effect.topic is Topic.ENDPOINTS for effect in self.caused):
@@ -170,7 +186,7 @@ def _rank(effect: Effect) -> tuple[object, ...]:
 
 def _cause(group: Sequence[Effect]) -> str:
     needs = list(dict.fromkeys(effect.needs for effect in group))
-    return f"needs {listed(needs, 3)}" if len(needs) > 1 else group[0].cause
+    return f"depends on {listed(needs, 3)}" if len(needs) > 1 else group[0].cause
 
 
 def _impact_cell(effect: Effect) -> Cell:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.scenario.result import Result
 from gxsim.kube.state.selection import workloads_without_service
+from gxsim.kube.state.volume_nodes import pinning_volumes, volume_nodes
 from gxsim.report.run.effect import NAMES, Effect, ShortNames, Topic, has_baseline
 from gxsim.report.run.table_grid import Row, table_rows
 from gxsim.report.text.formatting import approximate_duration, counted, percent
@@ -155,7 +156,8 @@ class RunOutages:
         if dependency is None or not any(step.dependency for step in chain):
             return replace(effect, cause=self._describe_root(outage, root))
         needs = f"a quorum of {dependency.key}" if dependency.kind == graph.GROUP else self.short_name(dependency.key)
-        return replace(effect, cause=f"needs {needs}", needs=needs)
+        verb = "depends on" if outage.is_certain else "may depend on"
+        return replace(effect, cause=f"{verb} {needs}", needs=needs)
 
     def _describe_root(self, outage: Outage, step: CausalStep) -> str:
         root, fails = step.vertex, step.state == FAILS
@@ -185,7 +187,14 @@ class RunOutages:
         if outage.kind is OutageKind.QUORUM:  # no single node is the cause
             votes = self.health.own.votes(outage.vertex)
             return f"{votes.up.min()} of {votes.members} members up"
-        return f"{node} is down"
+        return f"volume is on {node}" if outage.is_direct and self._has_volume_on(outage, node) else f"{node} is down"
+
+    def _has_volume_on(self, outage: Outage, node: str) -> bool:
+        """Return True if a pod behind *outage* has a volume that no other node can reach."""
+        state = self.result.state
+        pods = (pod for workload in self._backends(outage) for pod in self.health.own.pods(workload))
+        volumes = (volume for pod in pods for volume in pinning_volumes(state, pod))
+        return any(set(volume_nodes(state, volume)) == {state.node_index.get(node)} for volume in volumes)
 
 
 def _fix_by_rule(root: graph.Vertex) -> str:

@@ -20,7 +20,14 @@ def fit_names(names: Sequence[str], width: int) -> str:
         if len(text) <= width:
             return text
     others = _others(len(names) - 1)
-    return shorten(names[0], width - len(others)) + others if names else ""
+    return fit_name(names[0], width - len(others)) + others if names else ""
+
+
+def fit_name(name: str, width: int) -> str:
+    """Fit *name* into *width*. Its namespace is dropped before the name itself is cut."""
+    namespace, _, rest = name.partition("/")
+    has_namespace = bool(rest) and " " not in namespace
+    return shorten(rest if has_namespace and len(name) > width else name, width)
 
 
 def _others(count: int) -> str:

@@ -67,3 +67,12 @@ def test_default_output_fits_one_screen(name):
     if name != "gx" and not (DUMPS / name).exists():
         pytest.skip("the snapshots are not beside this checkout")
     assert_fits_screen(screen(gxsim.availability(name if name == "gx" else DUMPS / name)))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not DUMPS.exists(), reason="needs the OpenShift snapshot")
+def test_a_single_control_plane_node_and_a_bare_pod_get_their_fixes():
+    answer = render(gxsim.availability(DUMPS / "own-openshift" / "dump.yaml"))
+    bare_pod, control_plane = (fix.text for fix in answer.fixes)
+    assert ("community-operators-7xk2m" in bare_pod, "master-0" in control_plane) == (True, True)
+    assert any("control plane" in fact for fact in answer.facts)

@@ -1,5 +1,6 @@
 """The report of ``gxsim lose``: verdict, ranked table, facts and fixes."""
 
+import html
 import shlex
 
 import pytest
@@ -52,12 +53,12 @@ def test_dependants_follow_their_root_cause(tmp_path):
     files = dependencies.shop(tmp_path, dependencies.need("web", "db"))
     rows = table(render(gxsim.lose(files, "b", advise=False)))
     assert [(name, downtime) for name, downtime, _ in rows] == [("db", "until repair"), ("web", "until repair")]
-    assert rows[1][2] == "needs db"
+    assert rows[1][2] == "depends on db"
 
 
 def test_inferred_dependants_are_at_risk(tmp_path):
     files = dependencies.shop(tmp_path, env=[{"name": "DB_HOST", "value": "db"}])
-    assert table(render(gxsim.lose(files, "b", advise=False)))[-1] == ("web", "at risk", "may need db")
+    assert table(render(gxsim.lose(files, "b", advise=False)))[-1] == ("web", "at risk", "may depend on db")
 
 
 def test_many_outages_with_one_cause_share_a_row_below_the_permanent_one(write):
@@ -119,3 +120,33 @@ def test_the_next_command_repeats_the_selector_and_the_changes(write, monkeypatc
     assert set(question.split()) <= set(suggested)
     assert CliRunner().invoke(app, suggested, catch_exceptions=False).exit_code == 1
     assert list(tmp_path.glob("fixes/patches/*.yaml"))
+
+
+def test_an_outage_without_a_fix_says_so(write):
+    answer = render(gxsim.lose(write(node(0, "a") + deployment("web", [0])), "node-0"))
+    assert not answer.fixes
+    assert answer.facts[-1].startswith("No fix found for web")
+
+
+def test_a_namespace_without_an_outage_counts_the_others(tmp_path):
+    objects = [builders.node("a"), builders.node("b")]
+    for name, host in (("shop/cart", "a"), ("blog/web", "b")):
+        objects += [*builders.running(builders.deployment(name), on=host), builders.service(name)]
+    path = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*objects))
+    answer = render(gxsim.lose(path, "a", namespace="blog"))
+    assert (answer.verdict, answer.facts[0]) == (Verdict.OK, "At least 1 Service in other namespaces goes down.")
+
+
+def test_the_next_command_keeps_an_assumed_fix_and_the_caveat_explains_it(write):
+    arguments = ["lose", "node-1", "-f", str(write(NODES + store([1]))), "--with", "replica=shop/db"]
+    output = CliRunner().invoke(app, [*arguments, "-v"]).stdout
+    assert "Next: gxsim survive --with replica=shop/db" in output
+    assert "Assumed: StatefulSet shop/db (--with" in output
+
+
+def test_the_page_has_the_verdict_of_the_terminal(write, tmp_path):
+    result = gxsim.lose(write(NODES + store([1], volumes="local")), "node-1", advise=False)
+    gxsim.write(result, tmp_path / "out")
+    page = html.unescape((tmp_path / "out" / "report.html").read_text().replace("<wbr>", ""))
+    assert render(result).headline in page
+    assert "so far" not in page

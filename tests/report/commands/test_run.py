@@ -15,7 +15,9 @@ from gxsim.model.spec.expectation import Expectation
 from gxsim.report.render import render
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.cases.dependencies import need, scenario, shop, stop
+from tests.support.cases.remediation import store
 from tests.support.cases.runs import run_of, served
+from tests.support.cases.shop import NODES, node
 
 
 def with_expectations(result, *texts):
@@ -95,3 +97,20 @@ def test_the_document_on_standard_output_is_the_one_in_the_folder(tmp_path):
 def test_scenarios_lists_every_name():
     lines = CliRunner().invoke(app, ["scenarios"], env={"COLUMNS": "100"}).stdout.splitlines()
     assert {line.split()[0] for line in lines if line.startswith("gx/")} == set(scenario_names())
+
+
+def run_on(tmp_path, cluster, stopped):
+    (tmp_path / "cluster.yaml").write_text(cluster)
+    return gxsim.run(scenario([tmp_path / "cluster.yaml"], stop(stopped)), advise=False)
+
+
+def test_an_outage_in_the_snapshot_is_not_ok(tmp_path):
+    pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
+    cluster = node(0, "a") + node(1, "a", ready="Unknown") + node(2, "a") + pod
+    answer = render(run_on(tmp_path, cluster, "node-2"))
+    assert (answer.status_word, answer.headline) == ("OUTAGE", "db is already down; nothing else goes down.")
+
+
+def test_a_local_volume_is_named_as_the_cause(tmp_path):
+    answer = render(run_on(tmp_path, NODES + store([1], volumes="local"), "node-1"))
+    assert "volume is on node-1" in grid_rows(answer.table)[0]["Cause"]

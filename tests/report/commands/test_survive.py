@@ -8,7 +8,9 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.cli import app
 from gxsim.report.render import render
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
-from tests.support.cases.remediation import ZONE, node, pinned_app, written
+from tests.support.builders import write_text
+from tests.support.cases.remediation import ZONE, node, pinned_app, store, written
+from tests.support.cases.shop import NODES
 from tests.support.outages import DUMPS, real_cluster
 
 FRAGILE = [*pinned_app("db", on="a"), *pinned_app("mail"), *pinned_app("web", replicas=3)]
@@ -52,7 +54,8 @@ def test_an_unsafe_zone_is_shown_if_no_node_is(tmp_path):
 def test_a_service_that_is_down_now_is_an_outage_unless_it_selects_no_pods(tmp_path, broken, status):
     answer = render(gxsim.survive(written(tmp_path, [*REDUNDANT, *broken]), sizes=1, score=False))
     assert answer.status_word == status
-    assert any("default/db" in fact for fact in answer.facts)
+    assert "default/db" in screen(answer)
+    assert (answer.next_command == ["check"]) == (status == "OUTAGE")
 
 
 def test_screened_failures_have_unknown_counts_and_a_caveat(tmp_path):
@@ -69,3 +72,26 @@ def test_out_writes_the_map_beside_the_patches(tmp_path, options, has_patches):
         app, ["survive", written(tmp_path, FRAGILE), "--out", str(out), *options], catch_exceptions=False
     )
     assert ((out / "report.html").exists(), any(out.glob("patches/*.yaml"))) == (True, has_patches)
+
+
+def test_a_quorum_outranks_more_services_and_leads_the_verdict(tmp_path):
+    etcd = store([0, 1, 1], volumes="local", image="quay.io/coreos/etcd:v3.5.9")
+    pinned = "".join(store([2], volumes="local").replace("db", f"cache{number}") for number in range(3))
+    path = write_text(tmp_path / "cluster.yaml", NODES + etcd + pinned)
+    answer = render(gxsim.survive(path, sizes=1, score=False))
+    assert [row["Node"] for row in grid_rows(answer.table)][:2] == ["node-1", "node-2"]
+    assert (answer.next_command, "quorum" in answer.headline) == (["lose", "node-1"], True)
+
+
+def test_a_workload_without_a_service_counts_as_an_outage(tmp_path):
+    objects = [pinned_app("worker", on="a")[0], *pinned_app("db", on="b"), pinned_app("cron", on="b")[0]]
+    answer = render(gxsim.survive(written(tmp_path, objects), sizes=1, score=False))
+    counts = [(row["Node"], row["Outages"], row["Stay down"]) for row in grid_rows(answer.table)]
+    assert counts == [("b", "2 (1 Service)", "2"), ("a", "1", "1")]
+
+
+def test_pairs_are_counted_as_additional_and_services_as_in_lose(tmp_path):
+    path = written(tmp_path, [*pinned_app("db", on="a"), *pinned_app("web", replicas=2), *pinned_app("leftover")[1:]])
+    facts = " ".join(render(gxsim.survive(path, score=False)).facts)
+    assert "additional outages" in facts
+    assert "1 of 2 Services" in facts

@@ -16,3 +16,7 @@ from gxsim.report.text.short_names import fit_names
 )
 def test_names_that_do_not_fit_are_counted(names, width, text):
     assert fit_names(names, width) == text
+
+
+def test_the_namespace_is_dropped_before_a_name_is_cut():
+    assert fit_names(["openshift-marketplace/community-operators"], 30) == "community-operators"
