@@ -1,9 +1,9 @@
-"""The rules of kube-prometheus on the documented cluster with a node loss; prints its own time as JSON.
+"""Time the kube-prometheus rules on the bundled gx cluster during a node failure, and print JSON.
 
 python -m benchmarks.alerts HOURS [all]
 
-The time is that of scraping and evaluating, not of playing the run. With ``all``, recording rules that no alert reads
-are evaluated too. The peer is ``promtool test rules``, if installed, on the same series around the loss.
+Only scraping and rule evaluation are timed, not the simulation. With ``all``, recording rules that no alert reads are
+evaluated too, and ``promtool test rules`` is timed on the same series around the failure if it is installed.
 """
 
 import gc
@@ -39,7 +39,10 @@ INTERVAL_S, PEER_S = 30, 1200
 
 
 def node_loss(horizon_s: float) -> tuple[Run, Prometheus]:
-    """The run of gx/node-loss, whose loss comes at once if the run is short, and a Prometheus that always runs."""
+    """Simulate gx/node-loss up to *horizon_s*. Return the run and a Prometheus with the stock rules that never fails.
+
+    In a run too short for the scenario's fault, the node fails after one minute.
+    """
     case = case_of([ROOT / "scenarios/node-loss.yaml", *sorted(STOCK_RULES.glob("*.yaml"))])
     faults = tuple(fault if fault.at_s < horizon_s else replace(fault, at_s=60.0) for fault in case.scenario.faults)
     (prometheus,) = monitoring_setup(case).prometheuses
@@ -49,13 +52,15 @@ def node_loss(horizon_s: float) -> tuple[Run, Prometheus]:
 
 
 def promtool_s(run: Run, replica: Scraped) -> float:
-    """CPU seconds of promtool for the PEER_S around the loss, on the series that the rules read."""
+    """Return the CPU seconds of promtool for the ``PEER_S`` around the failure, on the series that rules read."""
     groups, store = replica.prometheus.groups, Store()
-    read = {selector for group in groups for rule in group.rules for selector in selectors(parse(rule.expr))}
-    store.add(series for name in {selector.name for selector in read} for series in replica.store.ingested(name))
+    used_selectors = {selector for group in groups for rule in group.rules for selector in selectors(parse(rule.expr))}
+    store.add(
+        series for name in {selector.name for selector in used_selectors} for series in replica.store.ingested(name)
+    )
     times_ms = run.unix_ms(run.case.scenario.faults[0].at_s - 600) + np.arange(0, PEER_S + 1, INTERVAL_S) * 1000
-    results = [Engine(store).evaluate(selector, times_ms) for selector in read]
-    typed = {
+    results = [Engine(store).evaluate(selector, times_ms) for selector in used_selectors]
+    series_values = {
         labels_text(labels): " ".join(np.where(present, values.astype(str), "stale"))
         for result in results
         for labels, values, present in zip(result.labels, result.values, result.present, strict=True)
@@ -63,7 +68,7 @@ def promtool_s(run: Run, replica: Scraped) -> float:
     }
     test = {
         "interval": f"{INTERVAL_S}s",
-        "input_series": [{"series": series, "values": values} for series, values in typed.items()],
+        "input_series": [{"series": series, "values": values} for series, values in series_values.items()],
         "alert_rule_test": [{"eval_time": f"{PEER_S}s", "alertname": "None"}],
     }
     stock = [
@@ -79,7 +84,10 @@ def promtool_s(run: Run, replica: Scraped) -> float:
 
 
 def figures(hours: str, which: str = "") -> dict[str, float]:
-    """``cpu_s``; with ``all`` and promtool also the simulated seconds, and how many of them promtool does in one."""
+    """Return ``cpu_s`` for *hours* of monitoring.
+
+    If *which* is ``all`` and promtool is installed, add the simulated seconds and promtool's rate in those.
+    """
     run, prometheus = node_loss(float(hours) * 3600)
     began_s = time.process_time()
     (replica,) = scraped(run, prometheus)

@@ -1,4 +1,4 @@
-"""Pull requests that touch one workload, as folders of a git repository, for ``gxsim diff --base HEAD``."""
+"""Write pull requests that change one workload, as folders of a git repository, for ``gxsim diff --base HEAD``."""
 
 import re
 import shutil
@@ -15,16 +15,16 @@ CHANGES: dict[str, Callable[[str], str]] = {
     "replicas": lambda text: text.replace("replicas: 3", "replicas: 1", 1),
     "requests": lambda text: re.sub(r"cpu: (\d+)m", lambda cpu: f"cpu: {2 * int(cpu[1])}m", text, count=1),
 }
-# For the cluster with zones. The loss of that zone has to be played.
+# Only for the cluster with zones. This change makes diff simulate a zone failure.
 WITH_ZONES = CHANGES | {
     "zone": lambda text: text.replace("\n    spec:\n", f"\n    spec:\n      nodeSelector: {{{ZONE}: a}}\n", 1)
 }
 
 
 def write_changes(folder: Path) -> None:
-    """Split ``cluster.yaml`` into ``rest.yaml`` and a Deployment of three pods, which ``CHANGE/app.yaml`` changes.
+    """Split ``cluster.yaml`` into ``rest.yaml`` and a three-replica Deployment, edited in each ``CHANGE/app.yaml``.
 
-    ``changed.yaml`` is the whole cluster with other requests.
+    Also write ``changed.yaml``, the whole cluster with that Deployment's CPU request doubled.
     """
     documents = (folder / "cluster.yaml").read_text().split("---\n")
     app = next(text for text in documents if "kind: Deployment\n" in text and "replicas: 3\n" in text)
@@ -38,7 +38,7 @@ def write_changes(folder: Path) -> None:
 
 
 def write_documented(folder: Path) -> None:
-    """Copy the documented cluster to a folder for each change, which is made to its API gateway."""
+    """Copy the bundled gx cluster to one folder per change, and apply the change to its API gateway."""
     for name in CHANGES:
         shutil.copytree(bundled() / "gx", folder / name / "gx")
         shutil.copy(bundled() / "gx.yaml", folder / name)
@@ -46,6 +46,7 @@ def write_documented(folder: Path) -> None:
 
 
 def _commit_and_change(folder: Path, changes: dict[str, Callable[[str], str]], file: str, *others: str) -> None:
+    """Commit the folder of each change and the files *others*, then edit *file* in each folder without committing."""
     settings = ("-c", "user.name=gxsim", "-c", "user.email=gxsim@example.com", "-c", "commit.gpgsign=false")
     for command in (["init", "-q"], ["add", *changes, *others], ["commit", "-qm", "Before the change"]):
         subprocess.run(["git", *settings, *command], cwd=folder, check=True)

@@ -1,4 +1,4 @@
-"""Clusters and pods of the sizes the placement benchmarks use."""
+"""Build uniform clusters and pod templates for the placement benchmarks."""
 
 from collections.abc import Sequence
 
@@ -15,12 +15,12 @@ from gxsim.model.k8s.selectors import LabelSelector, Requirement
 
 GIBIBYTE, MEBIBYTE = 2**30, 2**20
 HOSTNAME, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
-SIZES = [(cpu, memory * MEBIBYTE) for cpu in range(100, 401, 50) for memory in range(128, 385, 64)]  # 35
+SIZES = [(cpu, memory * MEBIBYTE) for cpu in range(100, 401, 50) for memory in range(128, 385, 64)]  # 35 sizes
 _APP = LabelSelector((Requirement("app", "In", ("web",)),))
 
 
 def cluster(count: int) -> Cluster:
-    """*count* nodes of 32 vCPU, 128 GiB and 110 pods in three zones."""
+    """Build a cluster of *count* nodes in three zones, each with 32 vCPUs, 128 GiB and capacity for 110 pods."""
     return Cluster(nodes=tuple(_node(i) for i in range(count)))
 
 
@@ -34,17 +34,20 @@ def _node(number: int) -> Node:
 
 
 def templates(*, constrained: bool, sizes: Sequence[tuple[int, int]] = SIZES) -> list[PodTemplate]:
-    """One template per size; *constrained* ones spread over hosts and prefer not to share one with their like."""
+    """Build one pod template per (millicores, bytes) size.
+
+    If *constrained* is set, the pods have a topology spread constraint and preferred anti-affinity by host.
+    """
     return [_template(cpu, memory, constrained=constrained) for cpu, memory in sizes]
 
 
 def in_runs(shapes: Sequence[PodTemplate], pods: int) -> list[PodTemplate]:
-    """The template of each of *pods* pods: an equal share for each of *shapes*, one after the other."""
+    """Return a template for each of *pods* pods, using each of *shapes* for an equal number of consecutive pods."""
     return [shapes[number * len(shapes) // pods] for number in range(pods)]
 
 
 def different_sizes(count: int) -> list[tuple[int, int]]:
-    """*count* sizes, no two alike."""
+    """Return *count* distinct (millicores, bytes) sizes."""
     return [(100 + i % 301, (128 + i % 257) * MEBIBYTE + i) for i in range(count)]
 
 

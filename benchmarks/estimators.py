@@ -1,4 +1,4 @@
-"""The Monte Carlo estimators of availability beside a SimPy loop; prints the table of docs/speed.md.
+"""Compare the Monte Carlo estimators of availability with a SimPy simulation, and print a Markdown table.
 
 python -m benchmarks.estimators
 """
@@ -21,7 +21,7 @@ SIMPY_YEARS = 10_000
 
 
 def quorum(mtbf_h: float, repair_h: float) -> System:
-    """Five orderers on three nodes."""
+    """Build a system of five orderers on three nodes that needs a majority. Both arguments are means in hours."""
     formula = Formula()
     parts = [Part(f"node-{node}", "node", mtbf_h * HOUR_S, (0.0, 2 * repair_h * HOUR_S), True) for node in range(3)]
     voters = [formula.event(node) for node, count in enumerate(VOTERS) for _ in range(count)]
@@ -29,33 +29,36 @@ def quorum(mtbf_h: float, repair_h: float) -> System:
 
 
 def services(nodes: int = 500, count: int = 499) -> System:
-    """Services of three pods on three nodes, down with two or all of them, and a product that needs them all."""
-    formula, choice = Formula(), random.Random(1)
+    """Build *count* Services with three pods each, and a product that needs all of them.
+
+    Half of the Services go down with two pods, and the others with all three.
+    """
+    formula, rng = Formula(), random.Random(1)
     parts = [Part(f"node-{node}", "node", 2000 * HOUR_S, (HOUR_S, 15 * HOUR_S)) for node in range(nodes)]
     effects = [Effect(node, until_s=360) for node in range(nodes)]
     effects += [Effect(node, after_repair_s=40) for node in range(nodes)]
     subjects = {}
     for service in range(count):
         pods = []
-        for node in choice.sample(range(nodes), 3):
+        for node in rng.sample(range(nodes), 3):
             parts.append(Part(f"pod-{service}-{node}", "pod", 1000 * HOUR_S, (10, 60)))
             effects.append(Effect(len(parts) - 1))
-            on_node = formula.event(node + nodes * (service % 4 == 0))  # every fourth waits for its volume
+            on_node = formula.event(node + nodes * (service % 4 == 0))  # every fourth Service waits for its volume
             pods.append(formula.any_of([on_node, formula.event(len(effects) - 1)]))
         subjects[f"service-{service}"] = formula.at_least(2 + service % 2, pods)
     return System(parts, effects, formula, {**subjects, "product": formula.any_of(subjects.values())})
 
 
 def simpy_quorum(years: float) -> float:
-    """The unavailability of the quorum, with a process for each node."""
-    clock, chance = simpy.Environment(), random.Random(1)
+    """Estimate the unavailability of the quorum over *years*, with one SimPy process per node."""
+    clock, rng = simpy.Environment(), random.Random(1)
     lost, since_s, down_s = 0, 0.0, 0.0
 
     def node(voters: int) -> Iterator[simpy.Event]:
         nonlocal lost, since_s, down_s
         while True:
             for mean_h, change in ((2000, voters), (8, -voters)):
-                yield clock.timeout(chance.expovariate(1 / (mean_h * HOUR_S)))
+                yield clock.timeout(rng.expovariate(1 / (mean_h * HOUR_S)))
                 down_s += (clock.now - since_s) * (lost >= 3)
                 lost, since_s = lost + change, clock.now
 
@@ -66,14 +69,19 @@ def simpy_quorum(years: float) -> float:
 
 
 def shown(results: dict[str, Estimate]) -> str:
-    halves = [(one.high - one.low) / 2 / one.unavailability for one in results.values() if one.unavailability]
+    """Format a single estimate with its relative error, or summarise the errors of several."""
+    half_widths = [
+        (result.high - result.low) / 2 / result.unavailability for result in results.values() if result.unavailability
+    ]
     last = list(results.values())[-1]
     if len(results) == 1:
-        return f"{last.unavailability:.3g} ± {halves[0]:.1%}"
-    return f"{len(halves)} with a value, median ± {statistics.median(halves):.0%}, widest ± {max(halves):.0%}"
+        return f"{last.unavailability:.3g} ± {half_widths[0]:.1%}"
+    median, widest = statistics.median(half_widths), max(half_widths)
+    return f"{len(half_widths)} with a value, median ± {median:.0%}, widest ± {widest:.0%}"
 
 
 def row(work: str, run: Callable[[], str], rounds: int = 5) -> None:
+    """Print a table row with the median CPU seconds of *rounds* calls of *run*, and its last result."""
     times_s = []
     for _ in range(rounds):
         start_s = time.process_time()

@@ -1,6 +1,6 @@
-"""Fit the costs of a Fabric peer to a table of published measurements, and print them as gxsim has them.
+"""Fit the cost constants of a Fabric peer to a table of published measurements, and print them as Python source.
 
-docs/ledger-costs.md has the method. No random numbers are drawn: the same table gives the same constants.
+docs/fabric/calibration.md describes the method. The fit is deterministic: the same table gives the same constants.
 """
 
 import argparse
@@ -23,7 +23,7 @@ from gxsim.errors import GxsimError
 from gxsim.fabric.fitted import Fitted
 from gxsim.loader.files.csv_tables import read_table
 
-# Chosen orders of magnitude. The fit begins at them, and they decide what the rows do not.
+# Assumed orders of magnitude. The fit starts from them, and they act as a prior where the data says little.
 GUESS = {
     "endorse_s": 1.5e-3,
     "endorse_s_per_byte": 5e-8,
@@ -51,18 +51,18 @@ GUESS = {
 }
 OF_SETUP = [field.name for field in fields(Setup)]
 OF_PEERS = [name for name in GUESS if name not in OF_SETUP]
-GUESS_WEIGHT = 0.002  # of the square of a constant's log ratio to its guess; a source weighs 1
-LATENCY_WEIGHT = 0.25  # of a row's latency, against its rate
-ROBUST_FROM = 0.2  # log ratio from which a residual counts by its size and not by its square
+GUESS_WEIGHT = 0.002  # of a constant's squared log ratio to its guess; each source has weight 1
+LATENCY_WEIGHT = 0.25  # of a row's latency, relative to its rate
+ROBUST_FROM = 0.2  # the log ratio above which the loss is linear rather than quadratic
 STEP, MOST_STEPS, LEAST_GAIN = 0.02, 30, 1e-3
-QUANTILE = 0.95  # of the errors in capacity, that a spread covers
+QUANTILE = 0.95  # of the capacity errors that a spread covers
 
 Constants = Mapping[str, float]
 
 
 @dataclass(frozen=True, slots=True)
 class Measurement:
-    """A row of the table, with what only the fit may know of it."""
+    """A row of the table with its number, its source, and whether it is held out for validation."""
 
     number: int
     source: str
@@ -71,7 +71,7 @@ class Measurement:
 
 
 def read_measurements(path: Path) -> list[Measurement]:
-    """All rows of the table. The quarter that is kept away from the fit is decided by a hash, which must not change."""
+    """Read all rows of the table. A hash, which must not change, selects the quarter that is held out."""
     return [
         Measurement(number, cells.get("source", ""), _digest(cells)[0] % 4 == 0, row_of(cells))
         for number, cells in enumerate(read_table(path).dicts(), 1)
@@ -88,9 +88,10 @@ def _typed(constants: Constants, near_spread: float = 1.0, far_spread: float = 1
 
 
 def log_ratios(rows: Sequence[Row], constants: Constants) -> NDArray:
-    """(rows, 2) of gxsim's rate to the measured one, and of the latency of a closed loop by Little's law, else 0.
+    """Return the (rows, 2) log ratios of predicted to measured rate and latency.
 
-    A row that was not driven to capacity is a lower bound.
+    Latency follows from Little's law for closed loops at capacity, and its ratio is 0 for other rows. A row that was
+    not driven to capacity is only a lower bound on the rate.
     """
     fitted, setup = _typed(constants)
     ratios = np.zeros((len(rows), 2))
@@ -104,14 +105,14 @@ def log_ratios(rows: Sequence[Row], constants: Constants) -> NDArray:
 
 
 def weights_of(measurements: Sequence[Measurement]) -> NDArray:
-    """(rows,) so that each source weighs 1, however many rows it has."""
-    counts = Counter(one.source for one in measurements)
-    return np.array([1 / counts[one.source] for one in measurements])
+    """Return a weight per row such that each source has a total weight of 1."""
+    counts = Counter(measurement.source for measurement in measurements)
+    return np.array([1 / counts[measurement.source] for measurement in measurements])
 
 
 def fit(measurements: Sequence[Measurement]) -> Constants:
-    """The constants that fit best; their logarithms are fitted, so that none is negative."""
-    rows = [one.row for one in measurements]
+    """Return the constants that fit *measurements* best. Their logarithms are fitted, so that none is negative."""
+    rows = [measurement.row for measurement in measurements]
     shares = {
         "open_share": _open_share([row for row in rows if row.phase == ALL]),
         "query_open_share": _open_share([row for row in rows if row.phase == QUERY]),
@@ -125,13 +126,16 @@ def fit(measurements: Sequence[Measurement]) -> Constants:
 
 
 def _open_share(rows: Sequence[Row]) -> float:
-    """The median by Little's law; 1 without a row. Steps along a slope cannot find it: clients are whole numbers."""
+    """Estimate the share of clients with a request in flight by Little's law, as a median; 1 without data.
+
+    Gradient steps cannot fit this, because the number of clients is an integer.
+    """
     closed = [row for row in rows if row.in_flight and row.latency_s and row.is_at_capacity]
     return float(np.median([row.achieved_tps * row.latency_s / row.in_flight for row in closed] or [1.0]))
 
 
 def _minimise(residuals_at: Callable[[NDArray], NDArray], weights: NDArray, count: int) -> NDArray:
-    """(count,) with the least pseudo-Huber loss: steps of Gauss and Newton, reweighted, and halved until they gain."""
+    """Find the *count* parameters with the lowest pseudo-Huber loss, by reweighted Gauss-Newton steps with halving."""
 
     def loss(point: NDArray, residuals: NDArray) -> float:
         robust = 2 * ROBUST_FROM * (np.hypot(ROBUST_FROM, residuals) - ROBUST_FROM)
@@ -155,25 +159,34 @@ def _minimise(residuals_at: Callable[[NDArray], NDArray], weights: NDArray, coun
 
 
 def usable(measurements: Sequence[Measurement]) -> list[Measurement]:
-    """The rows with a rate that are neither kept away nor left out."""
-    return [one for one in measurements if one.row.achieved_tps and not (one.is_kept_away or why_left_out(one.row))]
+    """Return the training rows: those that have a measured rate and are neither held out nor excluded."""
+    return [
+        measurement
+        for measurement in measurements
+        if measurement.row.achieved_tps and not (measurement.is_kept_away or why_left_out(measurement.row))
+    ]
 
 
 def fit_all(measurements: Sequence[Measurement]) -> tuple[Fitted, Setup]:
-    """The constants to three digits, from the rows with a rate that are not kept away; raises ValueError.
+    """Fit the constants to three digits on the training rows. Raise ValueError if there are too few sources.
 
-    ``near_spread`` is a quantile of the errors in capacity. ``far_spread`` is the same quantile for a source that is
-    left out of the fit; there are few sources, so the worst one counts.
+    ``near_spread`` is a quantile of the capacity errors. ``far_spread`` is that quantile for a source that is left out
+    of the fit. There are few sources, so the worst one is used.
     """
     used = usable(measurements)
-    capacities = [one for one in used if one.row.is_at_capacity and one.row.phase == ALL]
-    sources = sorted({one.source for one in capacities})
+    capacities = [
+        measurement for measurement in used if measurement.row.is_at_capacity and measurement.row.phase == ALL
+    ]
+    sources = sorted({measurement.source for measurement in capacities})
     if len(sources) < 2:
         raise ValueError("the table needs capacities with stated conditions from at least two sources")
     constants = fit(used)
     near = _spread(capacities, constants)
     far = max(
-        _spread([one for one in capacities if one.source == source], fit([one for one in used if one.source != source]))
+        _spread(
+            [measurement for measurement in capacities if measurement.source == source],
+            fit([measurement for measurement in used if measurement.source != source]),
+        )
         for source in sources
     )
     spreads = {"near_spread": round(near, 1), "far_spread": round(max(near, far), 1)}
@@ -181,28 +194,32 @@ def fit_all(measurements: Sequence[Measurement]) -> tuple[Fitted, Setup]:
 
 
 def _spread(measurements: Sequence[Measurement], constants: Constants) -> float:
-    errors = abs(log_ratios([one.row for one in measurements], constants)[:, 0])
+    """Return the ``QUANTILE`` of the factors by which *constants* mispredict the rates of *measurements*."""
+    errors = abs(log_ratios([measurement.row for measurement in measurements], constants)[:, 0])
     return math.exp(np.quantile(errors, QUANTILE, weights=weights_of(measurements), method="inverted_cdf"))
 
 
 def constant_lines(name: str, constants: Fitted | Setup) -> Iterator[str]:
-    """The assignment, as it stands in the package."""
+    """Yield the lines of Python source that assign *constants* to *name*."""
     yield f"{name} = {type(constants).__name__}("
     yield from (f"    {field}={value!r}," for field, value in asdict(constants).items())
     yield ")"
 
 
 def agreement_lines(measurements: Sequence[Measurement]) -> Iterator[str]:
-    """How the constants that gxsim has now agree with the rows and the relations."""
-    reasons = Counter(why_left_out(one.row) for one in measurements)
+    """Yield a report on how gxsim's current constants agree with *measurements* and with the published relations."""
+    reasons = Counter(why_left_out(measurement.row) for measurement in measurements)
     yield from (f"left out, {reason}: {count}" for reason, count in reasons.items() if reason)
-    agreed: dict[str, list[bool]] = {"all": [], "kept away": []}
-    for one in (one for one in measurements if not why_left_out(one.row)):
-        check = check_row(f"row {one.number}", one.row)
-        for group in ("all", one.source, *["kept away"] * one.is_kept_away):
+    agreed: dict[str, list[bool]] = {"all": [], "held out": []}
+    for measurement in measurements:
+        if why_left_out(measurement.row):
+            continue
+        check = check_row(f"row {measurement.number}", measurement.row)
+        groups = [measurement.source, "held out"] if measurement.is_kept_away else [measurement.source]
+        for group in ("all", *groups):
             agreed.setdefault(group, []).append(check.agreed)
         if not check.agreed:
-            yield f"{check.name} ({one.source}{', kept away' * one.is_kept_away}): {check.detail}"
+            yield f"{check.name} ({', '.join(groups)}): {check.detail}"
     yield from (f"{group}: {sum(checks)} of {len(checks)} agree" for group, checks in agreed.items())
     for name, figures in RELATIONS.items():
         yield f"relation {name}"
@@ -211,8 +228,8 @@ def agreement_lines(measurements: Sequence[Measurement]) -> Iterator[str]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("table", type=Path, help="CSV file with the columns that docs/ledger-costs.md lists")
-    parser.add_argument("--agreement", action="store_true", help="fit nothing; compare gxsim as it is with the table")
+    parser.add_argument("table", type=Path, help="CSV file with the columns that docs/fabric/calibration.md lists")
+    parser.add_argument("--agreement", action="store_true", help="compare the current constants with the table")
     arguments = parser.parse_args()
     try:
         measurements = read_measurements(arguments.table)

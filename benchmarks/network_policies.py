@@ -1,9 +1,9 @@
-"""From a snapshot to the matrix of all pods that may connect to each other; prints its own time as JSON.
+"""Time loading a snapshot and computing which pods may connect to which, and print JSON.
 
 python -m benchmarks.network_policies WORKLOADS [PODS [POLICIES]]
 
-Each workload has labels of its own, which the policies ask for. The peer is the slow evaluator of the tests, on a
-sample of the pairs; it has to give the same answers.
+Each workload has its own labels, which the policies select. The peer is the slow reference evaluator from the tests.
+It runs on a sample of the pairs and must give the same answers.
 """
 
 import gc
@@ -42,7 +42,7 @@ def _object(version: str, kind: str, name: str, namespace: str = "", labels: Any
 
 
 def namespaces_and_nodes(pods: int) -> Iterator[Object]:
-    """Those of a cluster with room for so many *pods*."""
+    """Yield the Namespaces, and enough Nodes for *pods* pods."""
     for number in range(NAMESPACES):
         yield _object("v1", "Namespace", f"ns-{number}", labels={"team": f"team-{number % 10}"})
     for number in range(-(-pods // PODS_PER_NODE)):
@@ -53,6 +53,7 @@ def namespaces_and_nodes(pods: int) -> Iterator[Object]:
 
 
 def _pods(workloads: int, pods: int) -> Iterator[Object]:
+    """Yield *pods* running pods, assigned round-robin to *workloads* label sets."""
     for number in range(pods):
         workload, (node, host) = number % workloads, divmod(number, PODS_PER_NODE)
         labels = {"app": f"app-{workload}", "tier": f"tier-{workload % 7}"}
@@ -63,7 +64,7 @@ def _pods(workloads: int, pods: int) -> Iterator[Object]:
 
 
 def random_policies(workloads: int, policies: int) -> Iterator[Object]:
-    """So many *policies* for the labels ``app`` and ``tier`` of *workloads*, the same each time."""
+    """Yield *policies* reproducibly random policies that select the ``app`` and ``tier`` labels of *workloads*."""
     rng = random.Random(0)
     for number in range(policies - OF_THE_CLUSTER):
         spec = _spec(number, workloads, rng)
@@ -74,7 +75,7 @@ def random_policies(workloads: int, policies: int) -> Iterator[Object]:
 
 
 def _spec(number: int, workloads: int, rng: random.Random) -> Object:
-    """For the first of each namespace a rule for all its pods, else some for one workload."""
+    """Build a NetworkPolicy spec. The first in each namespace selects all its pods, and later ones one workload."""
     team = {"namespaceSelector": {"matchLabels": {"team": f"team-{rng.randrange(10)}"}}}
     block = {"ipBlock": {"cidr": "10.0.0.0/16", "except": [f"10.0.{rng.randrange(256)}.0/24"]}}
     if number < NAMESPACES:
@@ -100,6 +101,8 @@ def _spec(number: int, workloads: int, rng: random.Random) -> Object:
 
 
 def _tier_spec(number: int, rng: random.Random) -> Object:
+    """Build a ClusterNetworkPolicy spec with a Pass, a Deny and an Accept rule."""
+
     def pods() -> Object:
         team, tier = {"team": f"team-{rng.randrange(10)}"}, {"tier": f"tier-{rng.randrange(7)}"}
         return {"pods": {"namespaceSelector": {"matchLabels": team}, "podSelector": {"matchLabels": tier}}}
@@ -114,7 +117,7 @@ def _tier_spec(number: int, rng: random.Random) -> Object:
 
 
 def figures(workloads: int, pods: int = 25_000, policies: int = 500) -> dict[str, float]:
-    """``cpu_s`` and the part of it for loading, the pairs, and how many of them the slow evaluator does in a second."""
+    """Return the total and loading CPU seconds, the number of pod pairs, and the reference's pairs per second."""
     objects = [*namespaces_and_nodes(pods), *_pods(workloads, pods), *random_policies(workloads, policies)]
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "cluster.json")

@@ -1,8 +1,8 @@
-"""The lines of a notebook, each timed with what it imports and shows, after those before it; `table.py` asks for them.
+"""Time one step of a notebook session, including its imports and display, after running the steps before it.
 
-python -m benchmarks.notebook FILE LINE
+python -m benchmarks.notebook FILE STEP
 
-Prints JSON with ``cpu_s``. Nothing that gxsim needs is imported before, and the collector is set as Python sets it.
+Prints JSON with ``cpu_s``. No dependency of gxsim is imported beforehand, and the garbage collector keeps its defaults.
 """
 
 import json
@@ -12,13 +12,13 @@ from collections.abc import Iterator
 
 
 def show(value: object) -> None:
-    """Make the text and the HTML of *value*, as Jupyter does."""
+    """Render *value* as text and as HTML, as Jupyter does."""
     repr(value)
     value._repr_html_()
 
 
 def lines(file: str) -> Iterator[str]:
-    """Run the lines on the cluster in *file*, and give the name of each when it is done."""
+    """Run the session on the cluster in *file*, yielding the name of each step when it is done."""
     import gxsim
 
     yield "import"
@@ -29,7 +29,7 @@ def lines(file: str) -> Iterator[str]:
     show(cluster.headroom())
     yield "headroom"
     nodes = [node.name for node in cluster.case.cluster.nodes]
-    workload = next(one.key for one in cluster.case.cluster.workloads if one.kind == "Deployment")
+    workload = next(candidate.key for candidate in cluster.case.cluster.workloads if candidate.kind == "Deployment")
     changed = cluster.scale(workload, 12).add_nodes("m6i.xlarge", 2).remove(nodes[3])
     yield "change"
     show(cluster.diff(changed))
@@ -50,14 +50,14 @@ def lines(file: str) -> Iterator[str]:
     yield "explore-overfill"
 
 
-def cpu_s(file: str, line: str) -> float:
-    """The CPU time of *line*."""
+def cpu_s(file: str, step: str) -> float:
+    """Return the CPU seconds of the named *step*. Raise KeyError if there is no such step."""
     began_s = time.process_time()
     for name in lines(file):
-        if name == line:
+        if name == step:
             return time.process_time() - began_s
         began_s = time.process_time()
-    raise KeyError(line)
+    raise KeyError(step)
 
 
 if __name__ == "__main__":

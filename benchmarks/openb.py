@@ -1,7 +1,7 @@
-"""The Alibaba openb trace (2023): its pods as arrays, and placement with shared GPUs for many seeds at once.
+"""Read the Alibaba openb trace (2023) into arrays, and place its pods with GPU sharing for many seeds at once.
 
-The cluster is an array with one more column than cpu and memory: the free share of each GPU. A pod asks for a share of
-one GPU, for whole GPUs, or for none; pods arrive one by one, one that does not fit is left out, and none departs.
+Besides CPU and memory, the cluster tracks the free share of each GPU. A pod requests a share of one GPU, whole GPUs or
+none. Pods arrive one at a time and never leave. A pod that does not fit is skipped.
 """
 
 import csv
@@ -16,17 +16,17 @@ from numpy.typing import NDArray
 TRACE = Path(__file__).parents[2] / "shared" / "traces" / "alibaba-openb-gpu-v2023"
 WORKLOADS = ("default", "cpu050", "cpu200", "gpushare40", "gpuspec33", "multigpu20")
 SEEDS = tuple(range(42, 52))
-ARRIVALS = 1.3  # of the cluster's GPUs, in all requests together
-WHOLE = 1000  # thousandths of one GPU
+ARRIVALS = 1.3  # total GPU requests, as a multiple of the cluster's GPUs
+WHOLE = 1000
 MOST_GPUS = 8
-_CPU_SCALE_MILLI, _GPU_SCALE_MILLI = 128_000, MOST_GPUS * WHOLE  # the largest node, as the published BestFit scales
+_CPU_SCALE_MILLI, _GPU_SCALE_MILLI = 128_000, MOST_GPUS * WHOLE  # the largest node, as in the published BestFit
 
 Policy = Literal["Random", "BestFit"]
 
 
 @dataclass(frozen=True, slots=True)
 class Machines:
-    """Nodes of the trace: (nodes,) arrays; *gpus* counts devices, *model* is a code into *models*."""
+    """The nodes of the trace as (nodes,) arrays. ``gpus`` counts devices, and ``model`` indexes ``models``."""
 
     cpu_milli: NDArray[np.int64]
     memory_mib: NDArray[np.int64]
@@ -41,7 +41,7 @@ class Machines:
 
 @dataclass(frozen=True, slots=True)
 class Tasks:
-    """Pods of the trace: (pods,) arrays; *allowed* is a row of *choices* (choices, nodes)."""
+    """The pods of the trace as (pods,) arrays. ``allowed`` indexes the node masks in ``choices`` (choices, nodes)."""
 
     cpu_milli: NDArray[np.int64]
     memory_mib: NDArray[np.int64]
@@ -56,6 +56,7 @@ class Tasks:
 
 
 def read_machines(name: str = "gpu_node") -> Machines:
+    """Read the node list with this *name* from the trace."""
     rows = _rows(TRACE / "csv" / f"openb_node_list_{name}.csv")
     models = tuple(sorted({row["model"] for row in rows}))
     return Machines(
@@ -66,28 +67,29 @@ def read_machines(name: str = "gpu_node") -> Machines:
 
 
 def read_tasks(workload: str, machines: Machines) -> Tasks:
+    """Read the pod list of *workload*, and resolve the GPU models that each pod accepts against *machines*."""
     rows = _rows(TRACE / "csv" / f"openb_pod_list_{workload}.csv")
-    wishes = [row.get("gpu_spec") or "" for row in rows]
-    kinds = sorted(set(wishes))
+    gpu_specs = [row.get("gpu_spec") or "" for row in rows]
+    kinds = sorted(set(gpu_specs))
     choices = [[not kind or machines.models[m] in kind.split("|") for m in machines.model.tolist()] for kind in kinds]
     return Tasks(
         *(np.array([int(row[c]) for row in rows]) for c in ("cpu_milli", "memory_mib", "num_gpu", "gpu_milli")),
-        np.array([kinds.index(wish) for wish in wishes]),
+        np.array([kinds.index(gpu_spec) for gpu_spec in gpu_specs]),
         np.array(choices, bool),
     )
 
 
 def published_allocation(workload: str, policy: Policy) -> float:
-    """The authors' mean GPU allocation over ten seeds, in percent, when arrivals reach 130 % of capacity."""
+    """Return the authors' mean GPU allocation over ten seeds, in percent, when arrivals reach 130% of capacity."""
     rows = _rows(TRACE / "published" / "analysis_allo_discrete.stored_workloads.csv")
-    chosen = [
+    matching = [
         r for r in rows if r["workload"] == f"openb_pod_list_{workload}" and r["sc_policy"].endswith(f"-{policy}")
     ]
-    return float(np.mean([float(row["130"]) for row in chosen]))
+    return float(np.mean([float(row["130"]) for row in matching]))
 
 
 def arrivals(tasks: Tasks, capacity_milli: int, rng: np.random.Generator) -> NDArray[np.int64]:
-    """Pods in order of arrival: the list shuffled, then drawn from it, until requests reach the target."""
+    """Return pod indices in arrival order: all pods shuffled, then resampled, until GPU requests reach the target."""
     order = rng.permutation(len(tasks.gpus))
     target = ARRIVALS * capacity_milli
     requested = tasks.gpu_milli
@@ -100,7 +102,7 @@ def arrivals(tasks: Tasks, capacity_milli: int, rng: np.random.Generator) -> NDA
 
 
 def allocation(machines: Machines, tasks: Tasks, policy: Policy, seeds: Sequence[int] = SEEDS) -> NDArray[np.float64]:
-    """(seeds,) GPU allocation in percent of capacity, after all arrivals; every seed is a row of the same arrays."""
+    """Place all arrivals with *policy*, and return the allocated percentage of GPU capacity for each seed."""
     streams = [np.random.default_rng(seed) for seed in seeds]
     orders = [arrivals(tasks, machines.gpu_milli, rng) for rng in streams]
     longest = max(map(len, orders))
@@ -115,24 +117,24 @@ def allocation(machines: Machines, tasks: Tasks, policy: Policy, seeds: Sequence
 
 
 class _Cluster:
-    """Free amounts of every node for every seed: (seeds, nodes), and (seeds, nodes, devices) for the GPUs."""
+    """The free resources for all seeds at once: (seeds, nodes) arrays, and (seeds, nodes, devices) for GPUs."""
 
     def __init__(self, machines: Machines, seeds: int, rng: np.random.Generator):
         nodes = len(machines.gpus)
         self._cpu = np.tile(machines.cpu_milli.astype(np.float64), (seeds, 1))
         self._memory = np.tile(machines.memory_mib.astype(np.float64), (seeds, 1))
-        there = np.arange(MOST_GPUS) < machines.gpus[:, None]
-        self._devices = np.tile(np.where(there, WHOLE, -1), (seeds, 1, 1))  # −1: no such device
+        has_device = np.arange(MOST_GPUS) < machines.gpus[:, None]
+        self._devices = np.tile(np.where(has_device, WHOLE, -1), (seeds, 1, 1))  # −1: no such device
         self._gpu = np.tile(machines.gpus * float(WHOLE), (seeds, 1))
-        self._largest = np.maximum(self._devices.max(axis=2), 0.0)  # the most that one device has free
-        self._idle = np.tile(machines.gpus * float(WHOLE), (seeds, 1))  # free on devices nobody uses
+        self._largest = np.maximum(self._devices.max(axis=2), 0.0)  # the largest free share of any one device
+        self._idle = np.tile(machines.gpus * float(WHOLE), (seeds, 1))  # the total of completely unused devices
         self.allocated = np.zeros(seeds)
         self._rng = rng
-        # A stretch of this pool at a random place breaks ties: drawing anew for each pod would cost half the time.
+        # Ties are broken by a random slice of this pool. Fresh draws for each pod would take half of the run time.
         self._pool = rng.random(64 * seeds * nodes, np.float32)
 
     def place(self, seeds: NDArray[np.int64], pods: NDArray[np.int64], tasks: Tasks, policy: Policy) -> None:
-        """Place one pod per seed where it fits best, or nowhere."""
+        """Place one pod for each of *seeds* on the feasible node that *policy* prefers, or skip it if there is none."""
         cpu, memory = tasks.cpu_milli[pods], tasks.memory_mib[pods]
         gpu, share = tasks.gpu_milli[pods], tasks.share_milli[pods]
         shared = share < WHOLE
@@ -167,7 +169,7 @@ class _Cluster:
         shared: NDArray[np.bool_],
         policy: Policy,
     ) -> None:
-        """Take a pod's amounts: a share from one device, whole GPUs from the first idle ones."""
+        """Subtract each pod's requests from its node: a share of one device, or the first idle whole GPUs."""
         self._cpu[seeds, node] -= cpu
         self._memory[seeds, node] -= memory
         self._gpu[seeds, node] -= gpu
@@ -185,7 +187,7 @@ class _Cluster:
         self._idle[seeds, node] = (devices == WHOLE).sum(axis=1) * WHOLE
 
     def _ties(self, shape: tuple[int, ...]) -> NDArray[np.float32]:
-        """Uniform numbers in [0, 1)."""
+        """Return uniform random numbers in [0, 1) of this *shape* from the pool."""
         size = shape[0] * shape[1]
         start = int(self._rng.integers(len(self._pool) - size))
         return self._pool[start : start + size].reshape(shape)

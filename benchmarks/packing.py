@@ -1,8 +1,8 @@
-"""The best packing beside greedy placement, which is the simulated scheduler's; ``docs/speed.md`` has the table.
+"""Compare optimised bin packing with the simulated scheduler's greedy placement, and print a Markdown table.
 
 python -m benchmarks.packing [TEXT]
 
-With TEXT only the inputs that have it in their name are measured. Times are without loading.
+With TEXT, only the inputs whose name contains it are measured. Times exclude loading.
 """
 
 import json
@@ -32,7 +32,7 @@ HEADINGS += ("greedy: nodes (gap)", "packing: nodes (gap)", "bound", "`size`, CP
 
 
 def plain_pods() -> list[Object]:
-    """10 800 pods without rules, as many of each of 20 sizes, in Deployments of 54 in a random order."""
+    """Build 10,800 unconstrained pods, equally many of 20 sizes, as shuffled Deployments of 54 replicas."""
     sizes = [*product(dict.fromkeys(CPUS), MEMORIES)] * 10
     random.Random(1).shuffle(sizes)
     deployments = []
@@ -45,7 +45,7 @@ def plain_pods() -> list[Object]:
     return deployments
 
 
-INPUTS: dict[str, tuple[Callable[[], list[Object]], str, int]] = {  # objects, the shape of the nodes, their number
+INPUTS: dict[str, tuple[Callable[[], list[Object]], str, int]] = {  # objects, node shape, number of nodes
     "700 realistic pods": (lambda: without_nodes(100), SHAPE, 66),
     "7 000 realistic pods": (lambda: without_nodes(1_000), SHAPE, 570),
     "10 800 plain pods of 20 sizes": (plain_pods, "cpu=2500m,memory=4400Mi", 1_000),
@@ -53,21 +53,21 @@ INPUTS: dict[str, tuple[Callable[[], list[Object]], str, int]] = {  # objects, t
 
 
 def timed(work: Callable[..., Any], *arguments: object) -> tuple[Any, str]:
-    """What *work* returns for *arguments*, and its CPU seconds."""
+    """Call *work* with *arguments*, and return its result and its CPU seconds as text."""
     began_s = time.process_time()
     with collector_paused():
         return work(*arguments), f"{time.process_time() - began_s:.1f}"
 
 
 def packing_of(case: Case) -> ClusterState | bool:
-    """As ``Kinds.packing``, on the equal nodes of *case*."""
+    """Pack the pods of *case* onto its identical nodes. Return the resulting state, or a bool if none is found."""
     waiting = waiting_in(unbound(case), case.profile)
     return Kinds(waiting, [0], Survive()).packing(waiting, np.zeros(len(waiting.free), np.int64))
 
 
 def cells(file: Path, shape: str, nodes: int) -> list[object]:
-    """Both placements of the pods in *file* on so many *nodes*; then the fewest nodes of that *shape* for each."""
-    cases = [gxsim.load(file, f"{shape},count={nodes}") for _ in range(2)]  # which share nothing that is computed once
+    """Place the pods in *file* on *nodes* nodes in both ways, then find the fewest nodes of *shape* for each way."""
+    cases = [gxsim.load(file, f"{shape},count={nodes}") for _ in range(2)]  # two loads, so that they share no cache
     placed, placed_s = timed(place_case, cases[0])
     packing, packing_s = timed(packing_of, cases[1])
     answer, size_s = timed(gxsim.size, gxsim.load(file), shape)
@@ -79,7 +79,7 @@ def cells(file: Path, shape: str, nodes: int) -> list[object]:
 
 
 def main(only: str = "") -> None:
-    """Print the table, each row once it is measured."""
+    """Measure the inputs whose name contains *only*, and print each row as soon as it is done."""
     print(f"| {' | '.join(HEADINGS)} |\n|---|{'--:|' * (len(HEADINGS) - 1)}", flush=True)
     with tempfile.TemporaryDirectory() as folder:
         for name, (objects, shape, nodes) in INPUTS.items():

@@ -1,8 +1,9 @@
-"""Parts of gxsim that are timed without the start of Python, one in each process; `table.py` asks for them.
+"""Time one part of gxsim without Python's start-up, or generate benchmark inputs. ``table.py`` runs these.
 
 python -m benchmarks.parts NAME [ARGUMENT …]
 
-Prints JSON: ``cpu_s``, and where there is a peer ``count``, the pods or requests of that time, and ``peer_per_s``.
+Timed parts print JSON with ``cpu_s``. Some add ``count``, the pods or requests handled in that time, and
+``peer_per_s``, the rate of SimPy on the same task.
 """
 
 import gc
@@ -22,7 +23,7 @@ Figures = dict[str, float]
 
 
 def _cpu_s(work: Callable[[], object], rounds: int = ROUNDS) -> float:
-    """The CPU time of the fastest of *rounds* calls of *work*."""
+    """Call *work* *rounds* times and return the CPU seconds of the fastest call."""
     times_s = []
     for _ in range(rounds):
         began_s = time.process_time()
@@ -32,7 +33,7 @@ def _cpu_s(work: Callable[[], object], rounds: int = ROUNDS) -> float:
 
 
 def inputs(folder: str, nodes: str) -> Figures:
-    """Write the realistic cluster of so many *nodes*, its snapshot, and the pods of that alone."""
+    """Write the realistic cluster with *nodes* nodes to *folder*: its manifests, its snapshot, and only its pods."""
     from benchmarks.realistic import write_cluster
     from benchmarks.snapshots import write_snapshot
 
@@ -43,7 +44,7 @@ def inputs(folder: str, nodes: str) -> Figures:
 
 
 def apps(file: str, nodes: str) -> Figures:
-    """Write the manifests of the realistic cluster of so many *nodes*, without any node."""
+    """Write the manifests of the realistic cluster with *nodes* nodes to *file*, without the Node objects."""
     from benchmarks.realistic import without_nodes
 
     Path(file).write_text(json.dumps(without_nodes(int(nodes))))
@@ -51,25 +52,26 @@ def apps(file: str, nodes: str) -> Figures:
 
 
 def changes(folder: str, cluster: str = "") -> Figures:
-    """Write the pull requests to the cluster in *folder*, or to the documented one if *cluster* names it."""
+    """Write the pull requests for the cluster in *folder*, or for the bundled gx cluster if *cluster* is not empty."""
     from benchmarks.changes import write_changes, write_documented
 
-    (write_documented if cluster else write_changes)(Path(folder))
+    write = write_documented if cluster else write_changes
+    write(Path(folder))
     return {}
 
 
 def load(file: str) -> Figures:
-    """Read the objects of *file* into a Cluster."""
+    """Time reading the objects in *file* into a Cluster."""
     from gxsim.loader.apply.manifests import cluster_of
     from gxsim.loader.files.documents import read
     from gxsim.util.gc_tuning import collector_paused
 
-    with collector_paused():  # as for every Case
+    with collector_paused():  # as when a Case is loaded
         return {"cpu_s": _cpu_s(lambda: cluster_of(read([file])), 1)}
 
 
 def load_and_start(file: str) -> Figures:
-    """Read *file*, and make the state at t = 0."""
+    """Time reading *file* and building the initial state."""
     from gxsim.analysis.core.case import case_of
     from gxsim.analysis.core.start import started
 
@@ -77,20 +79,27 @@ def load_and_start(file: str) -> Figures:
 
 
 def placing(file: str) -> Figures:
-    """Schedule and bind the pods of the manifests in *file*, once their controllers have made them."""
+    """Time only the scheduling and binding of the pods for the manifests in *file*."""
     from gxsim.analysis.core.case import case_of
     from gxsim.analysis.core.start import started
     from gxsim.simulation.bootstrap.initial_state import Start
 
     schedule, times_s = Start._schedule, []
-    with mock.patch.object(Start, "_schedule", lambda start: times_s.append(_cpu_s(lambda: schedule(start), 1))):
+
+    def timed_schedule(start: Start) -> None:
+        times_s.append(_cpu_s(lambda: schedule(start), 1))
+
+    with mock.patch.object(Start, schedule.__name__, timed_schedule):
         state, _ = started(case_of(file), None)
     assert (state.pod_node >= 0).mean() > 0.95
     return {"cpu_s": sum(times_s), "count": len(state.pod_names)}
 
 
 def templates(nodes: str, pods: str, run: str, spread: str = "") -> Figures:
-    """Place *pods* of 35 templates on empty nodes; each *run* pods in a row are equal."""
+    """Time scheduling *pods* pods of 35 templates on empty nodes, with *run* identical pods in a row.
+
+    If *spread* is not empty, the pods have a topology spread constraint and preferred anti-affinity.
+    """
     from benchmarks import clusters
     from gxsim.kube.scheduler import place
     from gxsim.kube.state import ClusterState
@@ -104,11 +113,13 @@ def templates(nodes: str, pods: str, run: str, spread: str = "") -> Figures:
 
 
 def _draws(requests: int, hops: int, servers: int) -> tuple[NDArray, NDArray]:
+    """Draw the interarrival times and the (hops, requests) service times for M/M/c stations at ``LOAD``."""
     rng = np.random.default_rng(1)
     return rng.standard_exponential(requests) / (LOAD * servers), rng.standard_exponential((hops, requests))
 
 
 def _simpy_per_s(hops: int, servers: int) -> float:
+    """Measure the requests per CPU second of SimPy for *hops* M/M/c stations in series."""
     from tests.reference import stations
 
     gaps, services = _draws(SIMPY_VISITS // hops, hops, servers)
@@ -116,7 +127,7 @@ def _simpy_per_s(hops: int, servers: int) -> float:
 
 
 def kernel(hops: str, servers: str) -> Figures:
-    """Follow each request through stations in a row as a large run does; SimPy gets the same draws, ready."""
+    """Time the compiled FIFO kernel and SimPy on *hops* stations in series. Drawing random numbers is not timed."""
     from gxsim.traffic.vectorized.compiled_queue import compiled_loop
     from gxsim.util.kernels.queueing import fifo_any_order, idle_servers
     from tests.reference import stations
@@ -136,14 +147,17 @@ def kernel(hops: str, servers: str) -> Figures:
     return {"cpu_s": cpu_s, "count": REQUESTS, "peer_per_s": _simpy_per_s(int(hops), int(servers))}
 
 
-def path(servers: str, feeds_back: str) -> Figures:
-    """Send requests through five stations as ``gxsim paths`` does, with draws, network, endpoints and histograms."""
+def path(servers: str, engine: str) -> Figures:
+    """Time requests through five stations as in ``gxsim paths``, including draws, network, endpoints and histograms.
+
+    *engine* is ``loop`` for the event loop, and anything else for the vectorized engine.
+    """
     from benchmarks.test_requests import five_stations, player
 
     with tempfile.TemporaryDirectory() as folder:
-        play = player(five_stations(Path(folder), int(servers), feeds_back=feeds_back == "loop"))
-    requests = int(play().tally.sent.sum())
-    return {"cpu_s": _cpu_s(play), "count": requests, "peer_per_s": _simpy_per_s(5, int(servers))}
+        simulate = player(five_stations(Path(folder), int(servers), feeds_back=engine == "loop"))
+    requests = int(simulate().tally.sent.sum())
+    return {"cpu_s": _cpu_s(simulate), "count": requests, "peer_per_s": _simpy_per_s(5, int(servers))}
 
 
 PARTS = (inputs, apps, changes, load, load_and_start, placing, templates, kernel, path)

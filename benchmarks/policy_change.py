@@ -1,9 +1,9 @@
-"""``gxsim diff`` of one changed network policy among workloads that call each other; prints its own time as JSON.
+"""Time ``gxsim diff`` for one changed NetworkPolicy among workloads that call each other, and print JSON.
 
 python -m benchmarks.policy_change WORKLOADS
 
-Each workload has ten pods, and its environment names up to three Services of its namespace, which form a tree. There is
-a policy for every five workloads, as in ``network_policies``, and each namespace admits its own pods.
+Each workload has ten pods. Its environment names up to three Services in its namespace, so that the calls form a tree.
+There is one policy from ``network_policies`` for every five workloads, and each namespace allows its own pods.
 """
 
 import gc
@@ -21,6 +21,7 @@ REPLICAS, CALLED, WORKLOADS_PER_POLICY = 10, 3, 5
 
 
 def _workloads(count: int) -> Iterator[Object]:
+    """Yield a Deployment and a Service for each of *count* workloads."""
     for number in range(count):
         name, selector = f"app-{number}", {"app": f"app-{number}"}
         metadata = {"name": name, "namespace": f"ns-{number % NAMESPACES}"}
@@ -30,7 +31,7 @@ def _workloads(count: int) -> Iterator[Object]:
             "name": "app",
             "image": "app:1",
             "ports": [{"name": "http", "containerPort": PORT + number % 3}],
-            "env": [{"name": f"UPSTREAM_{at}_URL", "value": url} for at, url in enumerate(urls)],
+            "env": [{"name": f"UPSTREAM_{index}_URL", "value": url} for index, url in enumerate(urls)],
             "resources": {"requests": {"cpu": "100m", "memory": "128Mi"}},
         }
         labels = selector | {"tier": f"tier-{number % 7}"}
@@ -42,7 +43,7 @@ def _workloads(count: int) -> Iterator[Object]:
 
 
 def write_sides(folder: Path, workloads: int) -> tuple[Path, Path]:
-    """Two files with the whole cluster; in the second, the policy for all pods of one namespace admits nothing."""
+    """Write the cluster before and after the change, which makes one namespace-wide policy deny all ingress."""
     first, *others = random_policies(workloads, workloads // WORKLOADS_PER_POLICY)
     for policy in (first, *others):
         if policy["spec"].get("podSelector") == {}:
@@ -56,7 +57,7 @@ def write_sides(folder: Path, workloads: int) -> tuple[Path, Path]:
 
 
 def figures(workloads: int) -> dict[str, float]:
-    """``cpu_s`` from the files to the findings, and how many of these there are."""
+    """Return the CPU seconds from reading the files to the findings, and the number of findings."""
     with tempfile.TemporaryDirectory() as folder:
         old, new = write_sides(Path(folder), workloads)
         began_s = time.process_time()

@@ -1,8 +1,9 @@
-"""Clusters as users have them, of any size: every workload has its own template, Service and, mostly, budget.
+"""Generate a realistic cluster of any size. Each workload has its own pod template and Service, and most have a PDB.
 
 python -m benchmarks.realistic FOLDER NODES
 
-There are ten pods to a node, three of them of DaemonSets, and they request two thirds of it. All shares are chosen.
+There are ten pods per node, three of them from DaemonSets, and they request two thirds of its capacity. All
+proportions are assumed.
 """
 
 import json
@@ -29,12 +30,12 @@ LOST_NODE = "node-00005"
 
 
 def write_cluster(folder: Path, nodes: int) -> None:
-    """Write ``cluster.yaml``, ``model.yaml`` and ``run.yaml``, a scenario in which one node is lost for an hour."""
+    """Write ``cluster.yaml``, ``model.yaml`` and ``run.yaml``, a scenario in which one node fails for an hour."""
     folder.mkdir(parents=True, exist_ok=True)
-    objects = json.loads(json.dumps(list(_objects(nodes))))  # without shared parts, which YAML would write as aliases
+    objects = json.loads(json.dumps(list(_objects(nodes))))  # copy shared parts, which YAML would write as aliases
     dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
     (folder / "cluster.yaml").write_text(yaml.dump_all(objects, Dumper=dumper, sort_keys=False))
-    namespaces = [each["metadata"]["name"] for each in objects if each["kind"] == "Namespace"]
+    namespaces = [obj["metadata"]["name"] for obj in objects if obj["kind"] == "Namespace"]
     fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": [LOST_NODE]}, "at": "10m"}
     scenario = {"manifests": ["cluster.yaml"], "model": "model.yaml", "horizon": "3h"}
     scenario["faults"] = [fault | {"duration": "1h"}]
@@ -43,17 +44,19 @@ def write_cluster(folder: Path, nodes: int) -> None:
 
 
 def without_nodes(nodes: int) -> list[Object]:
-    """The objects of the cluster of so many *nodes*, but for these."""
-    return [each for each in _objects(nodes) if each["kind"] != "Node"]
+    """Return all objects of the generated cluster with *nodes* nodes, except the Node objects."""
+    return [obj for obj in _objects(nodes) if obj["kind"] != "Node"]
 
 
 def _object(kind: str, name: str, namespace: str = "", **fields: Any) -> Object:
+    """Build an object. *kind* is prefixed with its API version, as in ``apps/v1/Deployment``."""
     version, _, kind = kind.rpartition("/")
     metadata = {"name": name} | ({"namespace": namespace} if namespace else {})
     return {"apiVersion": version, "kind": kind, "metadata": metadata, **fields}
 
 
 def _objects(nodes: int) -> Iterator[Object]:
+    """Yield the nodes and DaemonSets, then namespaces of workloads until there are enough pods for *nodes* nodes."""
     yield from map(_node, range(nodes))
     late_binding = {"provisioner": "ebs.csi.aws.com", "volumeBindingMode": "WaitForFirstConsumer"}
     yield _object("storage.k8s.io/v1/StorageClass", "standard", **late_binding)
@@ -73,8 +76,8 @@ def _objects(nodes: int) -> Iterator[Object]:
         ports = [{"port": 80, "targetPort": 8080}]
         yield _object("v1/Service", name, namespace, spec={"selector": {"app": name}, "ports": ports})
         if workload["spec"]["replicas"] > 1 and number % WITHOUT_BUDGET_EVERY:
-            budget = {"maxUnavailable": 1, "selector": workload["spec"]["selector"]}
-            yield _object("policy/v1/PodDisruptionBudget", name, namespace, spec=budget)
+            pdb = {"maxUnavailable": 1, "selector": workload["spec"]["selector"]}
+            yield _object("policy/v1/PodDisruptionBudget", name, namespace, spec=pdb)
         missing_pods -= workload["spec"]["replicas"]
 
 
@@ -98,6 +101,7 @@ def _workload_spec(name: str, rng: random.Random) -> Object:
 
 
 def _deployment(name: str, namespace: str, rng: random.Random) -> Object:
+    """Build a Deployment with a random size, replica count, topology spread and anti-affinity."""
     [replicas] = rng.choices(list(PERCENT_BY_REPLICAS), list(PERCENT_BY_REPLICAS.values()))
     spec = {"replicas": replicas} | _workload_spec(name, rng)
     pod, own_pods = spec["template"]["spec"], {"labelSelector": spec["selector"]}
@@ -123,7 +127,7 @@ def _stateful_set(name: str, namespace: str, rng: random.Random) -> Object:
 
 
 def _model(namespaces: list[str]) -> Object:
-    """etcd on the servers, the first StatefulSet as a replicated database, and growth on every volume."""
+    """Build a Model with etcd, the first StatefulSet as a replicated database, and growth on every volume."""
     regions = [{"name": f"region-{zone}", "latitude": 50 + i, "longitude": 8 + i} for i, zone in enumerate(ZONES)]
     groups = [
         {"name": "etcd", "nodeSelector": {CONTROL_PLANE: "true"}, "controlPlane": True},
@@ -135,6 +139,7 @@ def _model(namespaces: list[str]) -> Object:
 
 
 def _chosen(*entries: Object) -> list[Object]:
+    """Add the ``source`` field that Model entries require."""
     return [entry | {"source": "chosen"} for entry in entries]
 
 

@@ -1,9 +1,9 @@
-"""The cluster of a manifest file as ``kubectl get … -A -o json`` shows it once it runs.
+"""Turn manifests into the snapshot that ``kubectl get … -A -o json`` would give once the cluster is running.
 
 python benchmarks/snapshots.py cluster.yaml snapshot.json
 
-It knows Nodes, Deployments, StatefulSets, DaemonSets and what belongs to them. Pods are placed by a rule of its own, so
-that the file does not change with the scheduler that is measured. The fields that a server adds are those of
+It supports Nodes, Deployments, StatefulSets, DaemonSets and their related objects. Pods are placed by a simple rule, so
+that the file does not depend on the scheduler being measured. The fields that the API server adds follow
 tests/truth/snapshot/healthy.json.gz.
 """
 
@@ -56,7 +56,7 @@ DAEMON_TOLERATIONS = [
 
 
 def write_snapshot(manifests: Path, target: Path, kind: str = "") -> None:
-    """Write the running cluster of the file *manifests* to *target*, or one *kind* of it; always the same bytes."""
+    """Write a deterministic snapshot of the cluster in *manifests* to *target*, optionally of only one *kind*."""
     objects = running([default_fields(document.value) for document in read([manifests])])
     with target.open("w") as file:
         file.write('{\n    "apiVersion": "v1",\n    "items": [\n')
@@ -68,7 +68,7 @@ def write_snapshot(manifests: Path, target: Path, kind: str = "") -> None:
 
 
 def running(manifests: list[Object]) -> Iterator[Object]:
-    """All objects of the cluster that runs *manifests*, kind by kind as kubectl lists them."""
+    """Yield all objects of the cluster that runs *manifests*, kind by kind and sorted as kubectl lists them."""
     cluster = RunningCluster([obj for obj in manifests if obj["kind"] == "Node"])
     order = {"DaemonSet": 0, "Deployment": 1, "StatefulSet": 1, "Service": 2, "PodDisruptionBudget": 2}
     for obj in sorted((obj for obj in manifests if obj["kind"] != "Node"), key=lambda obj: order.get(obj["kind"], 3)):
@@ -78,20 +78,21 @@ def running(manifests: list[Object]) -> Iterator[Object]:
 
 
 class RunningCluster:
-    """The objects of a cluster, to which manifests are applied: workloads first, then what selects their pods."""
+    """The objects of a running cluster. Apply workloads first, and then the objects that select their pods."""
 
     def __init__(self, nodes: list[Object]):
         self.objects: dict[str, list[Object]] = defaultdict(list)
         self.pods: dict[str, list[Object]] = defaultdict(list)  # by namespace
         self.nodes = nodes
         self.requested = [Counter[str]() for _ in nodes]
-        self.emptiest: dict[str, list[tuple[float, int]]] = defaultdict(list)  # a heap of nodes for each zone
+        # by zone, a heap of (requested share, node row)
+        self.emptiest: dict[str, list[tuple[float, int]]] = defaultdict(list)
         for row, node in enumerate(nodes):
             self.emptiest[node["metadata"]["labels"][ZONE]].append((0.0, row))
             self._run_node(node, row)
 
     def apply(self, obj: Object) -> None:
-        """Store *obj* with its status, and all that controllers make of it."""
+        """Store *obj* with its status, and create the objects that its controller would."""
         controllers = {
             "DaemonSet": self._run_daemon_set,
             "Deployment": self._run_deployment,
@@ -106,10 +107,11 @@ class RunningCluster:
             controllers[obj["kind"]](obj)
 
     def _store(self, obj: Object) -> Object:
-        metadata, of_kind = obj["metadata"], self.objects[obj["kind"]]
+        """Add *obj* to the cluster with a deterministic uid, resourceVersion and creation time, and return it."""
+        metadata, same_kind = obj["metadata"], self.objects[obj["kind"]]
         uid = uuid.UUID(_digest(obj["kind"], metadata.get("namespace", ""), metadata["name"])[:32], version=4)
-        metadata |= {"creationTimestamp": CREATED, "resourceVersion": str(1000 + len(of_kind)), "uid": str(uid)}
-        of_kind.append(obj)
+        metadata |= {"creationTimestamp": CREATED, "resourceVersion": str(1000 + len(same_kind)), "uid": str(uid)}
+        same_kind.append(obj)
         return obj
 
     def _create(self, version: str, kind: str, metadata: Object, **fields: Any) -> Object:
@@ -176,11 +178,15 @@ class RunningCluster:
             identity = {"apps.kubernetes.io/pod-index": str(ordinal), "statefulset.kubernetes.io/pod-name": name}
             pod["metadata"]["labels"] = pod["metadata"]["labels"] | identity
             volumes = [self._provision(claim, pod, row) for claim in spec.get("volumeClaimTemplates", ())]
-            own = {"hostname": name, "subdomain": spec["serviceName"], "volumes": volumes + pod["spec"]["volumes"]}
-            pod["spec"] |= own
+            identity_spec = {
+                "hostname": name,
+                "subdomain": spec["serviceName"],
+                "volumes": volumes + pod["spec"]["volumes"],
+            }
+            pod["spec"] |= identity_spec
 
     def _nodes_for(self, pods: int) -> Iterator[int]:
-        """Rows of the nodes for *pods* pods of a workload: zone after zone, the emptiest that has none of them."""
+        """Yield a node row for each of a workload's *pods*: the emptiest unused node of each zone in turn."""
         zones = sorted(self.emptiest.values())
         while pods:
             taken = []
@@ -193,10 +199,12 @@ class RunningCluster:
             pods -= len(taken)
 
     def _requested_share(self, row: int) -> float:
+        """Return the requested share of the node's CPU or memory, whichever is larger."""
         allocatable, requested = self.nodes[row]["status"]["allocatable"], self.requested[row]
         return max(requested["cpu"] / cpu_milli(allocatable["cpu"]), requested["memory"] / whole(allocatable["memory"]))
 
     def _run_pod(self, owner: Object, template: Object, name: str, row: int) -> Object:
+        """Create a Ready pod of *owner* from the admitted *template* on the node with index *row*, and return it."""
         token = f"kube-api-access-{suffix(name, 0)}"
         mount, spec = {**TOKEN_MOUNT, "name": token}, template["spec"]
         volume = {"name": token, "projected": {"defaultMode": 420, "sources": TOKEN_SOURCES}}
@@ -233,7 +241,7 @@ class RunningCluster:
         return pod
 
     def _provision(self, template: Object, pod: Object, row: int) -> Object:
-        """Make the claim of *template* for *pod* and its volume; returns what the pod's spec says of it."""
+        """Create a bound PVC from *template* for *pod*, and its PV. Return the volume entry for the pod's spec."""
         name, node = f"{template['metadata']['name']}-{pod['metadata']['name']}", self.nodes[row]["metadata"]
         spec, size = template["spec"], template["spec"]["resources"]["requests"]
         bound = {"pv.kubernetes.io/bind-completed": "yes", "volume.kubernetes.io/selected-node": node["name"]}
@@ -255,6 +263,7 @@ class RunningCluster:
         return {"name": template["metadata"]["name"], "persistentVolumeClaim": {"claimName": name}}
 
     def _selected(self, obj: Object, labels: Object) -> list[Object]:
+        """List the pods in the namespace of *obj* that have all *labels*."""
         pods = self.pods[obj["metadata"]["namespace"]]
         return [pod for pod in pods if labels.items() <= pod["metadata"]["labels"].items()]
 
@@ -280,10 +289,10 @@ class RunningCluster:
             ports=[{"name": "", "port": port["targetPort"], "protocol": port["protocol"]} for port in spec["ports"]],
         )
 
-    def _count_budget(self, budget: Object) -> None:
-        pods, allowed = len(self._selected(budget, budget["spec"]["selector"]["matchLabels"])), 1
+    def _count_budget(self, pdb: Object) -> None:
+        pods, allowed = len(self._selected(pdb, pdb["spec"]["selector"]["matchLabels"])), 1
         counts = {"currentHealthy": pods, "desiredHealthy": pods - allowed, "expectedPods": pods}
-        budget["status"] = {**counts, "disruptionsAllowed": allowed, "observedGeneration": 1}
+        pdb["status"] = {**counts, "disruptionsAllowed": allowed, "observedGeneration": 1}
 
     def _count_quota(self, quota: Object) -> None:
         pods = self.pods[quota["metadata"]["namespace"]]
@@ -292,7 +301,7 @@ class RunningCluster:
 
 
 def _admitted(workload: Object, labels: Object) -> Object:
-    """The pods of *workload* as an API server completes them, with further *labels*."""
+    """Return a pod of *workload* with the API server's defaults and the additional *labels*."""
     template = workload["spec"]["template"]
     metadata = {"labels": template["metadata"]["labels"] | labels, "namespace": workload["metadata"]["namespace"]}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": template["spec"]}
@@ -323,7 +332,7 @@ def _all_ready(replicas: int) -> Object:
 
 
 def _owned_by(owner: Object, name: str) -> Object:
-    """The metadata of an object *name* that *owner* controls."""
+    """Return the metadata for an object called *name* whose controller is *owner*."""
     metadata = owner["metadata"]
     reference = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": metadata["name"]}
     reference |= {"blockOwnerDeletion": True, "controller": True, "uid": metadata["uid"]}

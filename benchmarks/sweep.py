@@ -1,7 +1,9 @@
-"""A sweep of the node loss beside single runs in a warm process: ``python -m benchmarks.sweep [POINTS [SINGLES]]``.
+"""Compare the cost per point of ``gxsim sweep`` with that of a single run in a warm process.
 
-The sweep is the whole command on two workers, with its start and its page. A single run is ``gxsim.simulate`` of a Case
-that is loaded already. Two processes share these, half before the sweep and half after it: both cores are busy.
+python -m benchmarks.sweep [POINTS [SINGLES]]
+
+The sweep is the whole command on two workers, including start-up and report. A single run is ``gxsim.simulate`` on a
+loaded Case. Two processes do the single runs, half before the sweep and half after it, so both cores are always busy.
 """
 
 import gc
@@ -21,7 +23,7 @@ SCENARIO = "gx/node-loss"
 
 
 def sweep_s(points: int) -> float:
-    """CPU seconds of the command and its workers; *points* are a multiple of 50, from 100."""
+    """Return the CPU seconds of a sweep and its workers. *points* must be a multiple of 50, and at least 100."""
     axes = [
         {"field": "scenario:faults[loss].duration", "from": "4h", "to": "8h", "steps": points // 50},
         {"field": "model:controlPlane.nodeMonitorGracePeriod", "from": "20s", "to": "65s", "steps": 10},
@@ -38,7 +40,7 @@ def sweep_s(points: int) -> float:
 
 
 def single_s(runs: int) -> float:
-    """CPU seconds of one of so many *runs*, with the collector as a worker has it."""
+    """Return the mean CPU seconds of *runs* simulations, with the garbage collector settings of a sweep worker."""
     gc.set_threshold(100_000, 20, 20)
     keep_freed_memory()
     gxsim.simulate(case := gxsim.load(SCENARIO))
@@ -51,10 +53,11 @@ def single_s(runs: int) -> float:
 def main(points: int = 1000, singles: int = 100) -> None:
     with ProcessPoolExecutor(2) as pool:
         singles_s = [*pool.map(single_s, [singles // 4] * 2)]
-        whole_s = sweep_s(points)
+        total_s = sweep_s(points)
         singles_s += pool.map(single_s, [singles // 4] * 2)
-    one_s = sum(singles_s) / len(singles_s)
-    print(f"{points} points: {whole_s:.0f} CPU s; a single run: {one_s:.3f} s; ratio {whole_s / points / one_s:.2f}")
+    mean_single_s = sum(singles_s) / len(singles_s)
+    ratio = total_s / points / mean_single_s
+    print(f"{points} points: {total_s:.0f} CPU s; a single run: {mean_single_s:.3f} s; ratio {ratio:.2f}")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Elections by the kernel against the voters they copy, and a day of transactions through the ledger."""
+"""Benchmark the election kernel against message-level Raft, and a day of transactions through the ledger."""
 
 import tracemalloc
 
@@ -32,7 +32,7 @@ def test_kernel_crashes(benchmark: BenchmarkFixture, trials: int, pre_vote: bool
 
 
 def test_voter_crashes(benchmark: BenchmarkFixture) -> None:
-    """A hundred crashes message by message: what the kernel saves."""
+    """Simulate a hundred leader crashes message by message, as the baseline for the kernel."""
 
     def run() -> None:
         group = Group(Profile(tick_s=0.1, persist_s=0.0), symmetric(0.0005, 5), np.random.default_rng(1))
@@ -49,7 +49,7 @@ def test_voter_crashes(benchmark: BenchmarkFixture) -> None:
 
 
 def test_a_day_of_transactions(benchmark: BenchmarkFixture) -> None:
-    """17 million commands from the outbox to the projection; peak memory beside time."""
+    """Time 17 million commands from the outbox to the projection, and record the peak memory of one hour."""
     ledger = Ledger(
         name="mainnet",
         outbox="db",

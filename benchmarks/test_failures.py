@@ -1,8 +1,7 @@
-"""Long runs with random failures: a year of the documented cluster, and a month of a large one.
+"""Benchmark long runs with random failures: a year of the bundled gx cluster, and a month of a large one.
 
-Faults are drawn with rates of this order: a node every two months, a container every half day, a component every month.
-``extra_info`` says how many pods and Events there were, and the peak resident memory.
-A year should take less than 5 s and the month of 500 nodes and about 5 000 pods less than 60 s.
+A node fails about every two months, a container twice a day, and a control-plane component once a month. ``extra_info``
+reports the number of pods and Events, and the peak resident memory.
 """
 
 import resource
@@ -38,7 +37,7 @@ CLAIM = {"metadata": {"name": "data"}, "spec": {"storageClassName": "local-path"
 
 
 def every_component(nodes: tuple[str, ...]) -> list[Fault]:
-    """Nodes, kubelets, the network, pods, containers and control-plane components, each failing at random."""
+    """Return random faults for *nodes*, their kubelets and network, pods, containers and control-plane components."""
     at_nodes = {"selector": FaultSelector(nodes=nodes)}
     return [
         Fault(name="node", kind="NodeChaos", action="node-stop", mtbf_s=60 * DAY_S, mttr_s=2 * HOUR_S, **at_nodes),
@@ -62,7 +61,7 @@ def every_component(nodes: tuple[str, ...]) -> list[Fault]:
 
 
 def large_cluster(nodes: int) -> Cluster:
-    """*nodes* nodes of 16 CPU in three zones with about ten pods each: Deployments, StatefulSets, a DaemonSet."""
+    """Build *nodes* nodes of 16 CPUs in three zones, with about ten pods each from three kinds of workload."""
     capacity = {"cpu": "16", "memory": "64Gi", "pods": "110"}
     machines = [
         {
@@ -129,7 +128,7 @@ def simulation(
 
 
 def measure(benchmark: Any, prepare: Any, horizon_s: float, *, rounds: int) -> None:
-    """Time the runs alone: loading and placing are measured elsewhere."""
+    """Time the simulations that *prepare* builds, up to *horizon_s*. Loading and placement are not timed."""
     last: list[Simulation] = []
 
     def run(sim: Simulation) -> None:

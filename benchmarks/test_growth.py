@@ -1,4 +1,4 @@
-"""Ten thousand growth paths over three years: the issue's bound is 2 s for 60 volumes at daily resolution."""
+"""Benchmark storage forecasts of 10,000 growth paths over three years at daily resolution."""
 
 import numpy as np
 import pytest
@@ -15,7 +15,10 @@ DAYS, PATHS, DRIVERS = 1096, 10_000, 12
 
 
 def plan_of(volumes: int) -> Plan:
-    """Volumes of two drivers each, all of other sizes; every fourth driver has a trend, every second a retention."""
+    """Build *volumes* volumes of distinct sizes, each filled by two growth drivers.
+
+    Every fourth driver has a trend, and every second one a retention period.
+    """
     rng = np.random.default_rng(1)
     sources = tuple(
         Source(
@@ -40,12 +43,12 @@ def plan_of(volumes: int) -> Plan:
 @pytest.mark.parametrize("volumes", [6, 60, 600])
 def test_ten_thousand_paths_over_three_years(benchmark: BenchmarkFixture, volumes: int) -> None:
     planned = plan_of(volumes)
-    found = benchmark.pedantic(forecast_of, (planned, DAYS, PATHS), rounds=2 if volumes > 60 else 4, warmup_rounds=1)
-    assert found.reached.shape == (2, volumes)
+    result = benchmark.pedantic(forecast_of, (planned, DAYS, PATHS), rounds=2 if volumes > 60 else 4, warmup_rounds=1)
+    assert result.reached.shape == (2, volumes)
 
 
 def test_the_documented_cluster(benchmark: BenchmarkFixture) -> None:
     case = load("gx/node-loss")
     state, _ = started(case, case.placement)
-    made = benchmark.pedantic(lambda: forecast(state, case.model, Streams(1)), rounds=3, warmup_rounds=1)
-    assert np.isfinite(made.dates).any()
+    result = benchmark.pedantic(lambda: forecast(state, case.model, Streams(1)), rounds=3, warmup_rounds=1)
+    assert np.isfinite(result.dates).any()

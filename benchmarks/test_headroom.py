@@ -1,4 +1,4 @@
-"""Headroom: the documented cluster as a user asks for it, and a cluster of 5 000 nodes and 50 000 pods."""
+"""Benchmark headroom: the command on the bundled gx cluster, and the analysis on up to 5,000 nodes and 50,000 pods."""
 
 import os
 import subprocess
@@ -31,7 +31,7 @@ def test_documented(benchmark: BenchmarkFixture) -> None:
 
 
 def filled(nodes: int, pods: int) -> ClusterState:
-    """Deployments of 50 replicas over *nodes*, as many as make *pods*."""
+    """Schedule *pods* pods, in ReplicaSets of 50, on *nodes* nodes and return the state."""
     state = ClusterState(cluster(nodes))
     sizes = templates(constrained=False)
     for number in range(pods // 50):

@@ -1,4 +1,4 @@
-"""The Alibaba openb trace: published GPU allocations reproduced, and its cpu and memory placed by the scheduler."""
+"""Reproduce the published GPU allocations of the Alibaba openb trace, and schedule its CPU and memory requests."""
 
 from typing import Any
 
@@ -22,7 +22,7 @@ from gxsim.model.k8s.pod import Container, PodTemplate
 
 pytestmark = pytest.mark.skipif(not TRACE.exists(), reason=f"the trace is not at {TRACE.name} beside the repository")
 MEBIBYTE = 2**20
-TOLERANCE = 0.7  # points; ten seeds of the published runs have a standard error of up to 0.2, and so have ours
+TOLERANCE = 0.7  # percentage points; a mean of ten seeds has a standard error of up to 0.2, theirs and ours
 
 
 @pytest.mark.parametrize("policy", ["Random", "BestFit"])
@@ -30,11 +30,11 @@ TOLERANCE = 0.7  # points; ten seeds of the published runs have a standard error
 def test_gpu_allocation_is_the_published_one(benchmark: Any, workload: str, policy: Policy) -> None:
     machines = read_machines()
     tasks = read_tasks(workload, machines)
-    found = benchmark.pedantic(allocation, args=(machines, tasks, policy), rounds=1)
+    allocated = benchmark.pedantic(allocation, args=(machines, tasks, policy), rounds=1)
     published = published_allocation(workload, policy)
-    benchmark.extra_info["allocation"] = round(float(found.mean()), 2)
+    benchmark.extra_info["allocation"] = round(float(allocated.mean()), 2)
     benchmark.extra_info["published"] = round(published, 2)
-    assert abs(found.mean() - published) <= TOLERANCE
+    assert abs(allocated.mean() - published) <= TOLERANCE
 
 
 def test_the_scheduler_places_the_cpu_and_memory_of_the_trace(benchmark: Any) -> None:
@@ -57,7 +57,7 @@ def test_the_scheduler_places_the_cpu_and_memory_of_the_trace(benchmark: Any) ->
     placed = np.array([decision.scheduled for decision in decisions])
     benchmark.extra_info["placed"] = int(placed.sum())
     benchmark.extra_info["pods_per_s"] = round(len(sizes) / benchmark.stats.stats.min)
-    # Not all fit: the trace was recorded over time, and here nobody leaves.
+    # Not all pods fit: the trace was recorded over time, but here no pod ever leaves.
     assert placed.mean() > 0.9
     assert all("Insufficient" in decisions[i].message() for i in np.flatnonzero(~placed))
 

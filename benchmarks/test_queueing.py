@@ -1,7 +1,7 @@
-"""Requests per CPU-second: kernels beside SimPy in the same run, and a day of the documented cluster.
+"""Benchmark the queueing kernels against SimPy in the same run, and a day of traffic on the bundled gx cluster.
 
-Process CPU, not wall time, as other work on the machine must not count. ``requests_per_second`` and, for the kernels,
-``times_simpy`` stand in the extra information; SimPy is measured first and at a size it can bear.
+The timer is process CPU, so other work on the machine does not count. ``extra_info`` reports ``requests_per_second``
+and, for the kernels, ``times_simpy``. SimPy is measured first, on a smaller input.
 """
 
 import resource
@@ -22,7 +22,7 @@ from tests.reference import stations
 ROOT = Path(__file__).parent.parent
 MILLION = 1_000_000
 pytestmark = pytest.mark.benchmark(timer=time.process_time)
-simpy_rates: dict[int, float] = {}  # requests per second of a station, by its servers
+simpy_rates: dict[int, float] = {}  # requests per second of one station, by its number of servers
 
 
 def generator() -> np.random.Generator:
@@ -30,6 +30,7 @@ def generator() -> np.random.Generator:
 
 
 def measure(benchmark: BenchmarkFixture, run: Callable[[], object], requests: int, servers: int = 0) -> None:
+    """Time *run* and record its request rate, and its ratio to SimPy if that was measured with as many *servers*."""
     benchmark.pedantic(run, rounds=3, warmup_rounds=1)
     rate = requests / benchmark.stats["median"]
     benchmark.extra_info["requests_per_second"] = round(rate)
@@ -39,7 +40,7 @@ def measure(benchmark: BenchmarkFixture, run: Callable[[], object], requests: in
 
 @pytest.mark.parametrize("servers", [1, 3, 8])
 def test_simpy(benchmark: BenchmarkFixture, servers: int) -> None:
-    """40,000 customers of one station, the rival of all loads."""
+    """Time 40,000 requests at one station in SimPy, as the baseline for all loads."""
     rng = generator()
     gaps, services = rng.standard_exponential(40_000) / (0.8 * servers), rng.standard_exponential((1, 40_000))
     measure(benchmark, lambda: stations.tandem(gaps, services, servers), 40_000)
@@ -49,7 +50,7 @@ def test_simpy(benchmark: BenchmarkFixture, servers: int) -> None:
 @pytest.mark.parametrize("load", [0.05, 0.8, 0.95])
 @pytest.mark.parametrize("servers", [1, 3, 8])
 def test_one_long_run(benchmark: BenchmarkFixture, servers: int, load: float) -> None:
-    """Two million customers of one station, draws ready: nobody waits, or chunks side by side."""
+    """Time two million requests at one station, from idle to nearly saturated. Random draws are not timed."""
     rng = generator()
     arrivals = np.cumsum(rng.standard_exponential(2 * MILLION) / (servers * load))
     services = rng.standard_exponential(2 * MILLION)
@@ -58,7 +59,7 @@ def test_one_long_run(benchmark: BenchmarkFixture, servers: int, load: float) ->
 
 @pytest.mark.parametrize("burst", [0, 20])
 def test_rate_limit(benchmark: BenchmarkFixture, burst: int) -> None:
-    """A million requests of 4000 addresses, most of them far under the limit."""
+    """Time a million requests from 4,000 addresses, most of them far below the limit."""
     rng = generator()
     clock_ms = np.sort(rng.integers(0, 5_000_000, MILLION))
     keys = rng.integers(0, 4000, MILLION)
@@ -66,7 +67,7 @@ def test_rate_limit(benchmark: BenchmarkFixture, burst: int) -> None:
     measure(benchmark, lambda: limit_requests(limit, clock_ms, keys, Zone.empty(4000)), MILLION)
 
 
-# ---- the whole, and its memory --------------------------------------------------------------------------------------
+# ---- a whole run and its memory -------------------------------------------------------------------------------------
 
 DAY = """
 from gxsim.util.rng import Streams
@@ -79,14 +80,17 @@ assert traffic.tally.sent.sum() > 17e6
 
 
 def peak_mib(code: str) -> float:
-    """Peak resident memory of a fresh interpreter that runs *code*; ru_maxrss would begin with this process's own."""
-    watch = f"{code}\nprint(next(line for line in open('/proc/self/status') if line.startswith('VmHWM')).split()[1])"
-    told = subprocess.run([sys.executable, "-c", watch], cwd=ROOT, check=True, capture_output=True, text=True)
-    return float(told.stdout) / 1024
+    """Run *code* in a new interpreter and return its peak resident memory in MiB.
+
+    ru_maxrss is not used, because a child inherits the value of this process.
+    """
+    script = f"{code}\nprint(next(line for line in open('/proc/self/status') if line.startswith('VmHWM')).split()[1])"
+    completed = subprocess.run([sys.executable, "-c", script], cwd=ROOT, check=True, capture_output=True, text=True)
+    return float(completed.stdout) / 1024
 
 
 def test_a_day_of_the_documented_cluster_with_a_node_loss(benchmark: BenchmarkFixture) -> None:
-    """17 million requests through the documented paths, in a fresh interpreter, peak memory beside its CPU time."""
+    """Record the CPU time and peak memory of 17 million requests on the gx paths, in a new interpreter."""
 
     def run() -> None:
         before = resource.getrusage(resource.RUSAGE_CHILDREN)

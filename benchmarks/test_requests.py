@@ -1,6 +1,6 @@
-"""Requests through whole paths: an hour with and without what feeds back, and the five stations of ``make bench``.
+"""Benchmark requests through whole paths, with and without feedback. Also builds the five stations of ``make bench``.
 
-Process CPU, the best of three in turn; the ratios stand in the extra information.
+Times are process CPU, the best of three interleaved rounds. ``extra_info`` reports their ratio.
 """
 
 import time
@@ -24,6 +24,7 @@ CHOSEN = {"source": "chosen"}
 
 
 def best_s(*runs: Callable[[], object]) -> list[float]:
+    """Call all *runs* in turn three times, and return the lowest CPU seconds of each."""
     times_s = np.zeros((3, len(runs)))
     for turn, number in np.ndindex(times_s.shape):
         began_s = time.process_time()
@@ -33,12 +34,16 @@ def best_s(*runs: Callable[[], object]) -> list[float]:
 
 
 def player(case: Any) -> Callable[[], Traffic]:
+    """Simulate the cluster of *case* once, and return a function that simulates only its traffic."""
     result = simulate(case)
     return lambda: run_traffic(result.case.model, result.timeline, Streams(1))
 
 
 def five_stations(folder: Path, servers: int, *, feeds_back: bool) -> Any:
-    """1.2 million requests through five M/M/c stations at 80 %; users who would retry choose the event loop."""
+    """Build a case with 1.2 million requests through five M/M/c stations at 80% load.
+
+    If *feeds_back* is set, users have a retry policy, which selects the event loop.
+    """
     hops, retries = list("abcde"), {"retries": {"attempts": 1, **CHOSEN}} if feeds_back else {}
     return small_world(
         folder,
@@ -49,13 +54,16 @@ def five_stations(folder: Path, servers: int, *, feeds_back: bool) -> Any:
     )
 
 
-def hour(folder: Path, *, troubled: bool) -> list[Path]:
-    """1,000 requests a second to three pods, a cache and a database that carries 400."""
+def hour(folder: Path, *, with_faults: bool) -> list[Path]:
+    """Write an hour of 1,000 requests per second to three web pods, a cache and a database that can serve 400.
+
+    If *with_faults* is set, the web pods roll out, the cache restarts and users retry. Return the input files.
+    """
     folder.mkdir()
     web = application("web", "a")
     web[0]["spec"]["replicas"] = 3
     cluster = saved(folder, "c.json", *map(node, "abc"), *web, *application("cache", "b"), *application("db", "c"))
-    retries = {"retries": {"attempts": 3, "jitter": 0.5, **CHOSEN}} if troubled else {}
+    retries = {"retries": {"attempts": 3, "jitter": 0.5, **CHOSEN}} if with_faults else {}
     steps = ["door", "shop/web", "shop/cache", "shop/db"]
     model = own(
         folder,
@@ -75,12 +83,13 @@ def hour(folder: Path, *, troubled: bool) -> list[Path]:
         {"kind": "Operation", "action": "rollout-restart", "selector": {"workloads": ["web"]}, "at": "10m"},
         {"kind": "PodChaos", "action": "pod-kill", "selector": {"workloads": ["cache"]}, "at": "30m"},
     ]
-    return [cluster, model, own(folder, "Scenario", "s.json", horizon="1h", faults=faults if troubled else [])]
+    return [cluster, model, own(folder, "Scenario", "s.json", horizon="1h", faults=faults if with_faults else [])]
 
 
 def test_an_hour_with_a_rollout_a_cold_cache_and_retries(benchmark: BenchmarkFixture, tmp_path: Path) -> None:
-    calm, troubled = (player(hour(tmp_path / str(is_so), troubled=is_so)) for is_so in (False, True))
-    tally = benchmark.pedantic(troubled, rounds=1, warmup_rounds=1).tally
+    baseline = player(hour(tmp_path / "baseline", with_faults=False))
+    faulty = player(hour(tmp_path / "faults", with_faults=True))
+    tally = benchmark.pedantic(faulty, rounds=1, warmup_rounds=1).tally
     assert tally.attempts.sum() > tally.sent.sum() + 10_000
-    calm_s, troubled_s = best_s(calm, troubled)
-    benchmark.extra_info["times_the_calm_hour"] = round(troubled_s / calm_s, 2)
+    baseline_s, faulty_s = best_s(baseline, faulty)
+    benchmark.extra_info["times_baseline"] = round(faulty_s / baseline_s, 2)

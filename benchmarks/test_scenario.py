@@ -1,4 +1,4 @@
-"""Whole commands as a user runs them: the main job with and without its report, and help."""
+"""Benchmark whole commands as a user runs them: ``gxsim run`` with and without its report, and ``--help``."""
 
 import os
 import subprocess
@@ -10,7 +10,7 @@ from pytest_benchmark.fixture import BenchmarkFixture
 
 ROOT = Path(__file__).parent.parent
 COMMANDS = {
-    "python": ["-c", "pass"],  # what any Python command costs here; the others are to be read as ratios of it
+    "python": ["-c", "pass"],  # the baseline for the other commands
     "help": ["-m", "gxsim", "--help"],
     "run-no-report": ["-m", "gxsim", "run", "scenarios/node-loss.yaml", "--no-report"],
     "run-24-runs": ["-m", "gxsim", "run", "scenarios/node-loss.yaml", "--no-report", "--runs", "24"],
