@@ -1,4 +1,4 @@
-"""Declaring a field once: default, unit, bound and prose belong together."""
+"""Declare a document field once, with its default, unit, bounds and documentation."""
 
 from collections.abc import Sequence
 from dataclasses import MISSING, field, fields
@@ -7,9 +7,9 @@ from typing import Any
 
 FOR_READERS = "informational only"  # a reason for no_effect
 
-MOST_SERVERS = 10_000_000  # of one pod, connections among them: each is remembered
+MOST_SERVERS = 10_000_000  # threads or connections per pod; each one is tracked
 
-SUFFIXES = {  # of a Python name; the file's name goes without
+SUFFIXES = {  # Python name suffix -> unit; the YAML name omits the suffix
     "_bytes_per_s": "rate",
     "_s": "duration",
     "_bytes": "bytes",
@@ -34,14 +34,30 @@ def spec(
     time_of_day: bool = False,
     endless: bool = False,
 ) -> Any:
-    """A dataclass field with its meaning.
+    """Declare a dataclass field that can be read from a gxsim document.
 
-    ``gt``, ``ge`` and ``le`` bound the number, ``choices`` the text; *name* is the name in the file where it is not the
-    Python name in camelCase without its unit (``start_delay_s`` reads ``startDelay: 2s``). *names* says of what each
-    text is a name, such as ``node``; the loader checks that it exists. *no_effect* says why the value
-    changes no answer; the documentation and each answer whose input sets it repeat that. *small* amounts of bytes are
-    ordinary values of the field; else a small number without a unit is refused. A duration since midnight may be
-    written as a *time_of_day*, and one that may be *endless* as ``inf``.
+    Parameters
+    ----------
+    default, factory
+        The default value, or a function that creates it. Without either, the field is required.
+    doc
+        The description in the reference and the JSON Schema.
+    gt, ge, le
+        Bounds for a number.
+    choices
+        The valid values of a string.
+    name
+        The YAML name. Defaults to camelCase without the unit suffix: ``start_delay_s`` becomes ``startDelay``.
+    names
+        The category that the value refers to, such as ``node``. The loader checks that it exists.
+    no_effect
+        Why the field changes no answer. The reference and every answer whose input sets it repeat this.
+    small
+        Accept small byte counts without a unit. By default they are rejected as a likely mistake.
+    time_of_day
+        Accept a time such as ``14:30`` as a duration since midnight.
+    endless
+        Accept ``inf``.
     """
     metadata = {"doc": doc, "gt": gt, "ge": ge, "le": le, "choices": choices, "name": name, "names": names}
     metadata |= {"no_effect": no_effect, "small": small, "time_of_day": time_of_day, "endless": endless}
@@ -52,7 +68,7 @@ def spec(
 
 @cache
 def file_name(python_name: str, declared: str | None = None) -> str:
-    """The field's name in a file: camelCase, without the unit suffix."""
+    """Return a field's YAML name: *declared* if set, otherwise camelCase without the unit suffix."""
     if declared:
         return declared
     for suffix in SUFFIXES:
@@ -62,10 +78,10 @@ def file_name(python_name: str, declared: str | None = None) -> str:
 
 
 def python_names(cls: type) -> dict[str, str]:
-    """The names of the fields of the dataclass *cls* by their names in a file."""
+    """Map the YAML names of the fields of the dataclass *cls* to their Python names."""
     return {file_name(field.name, field.metadata["name"]): field.name for field in fields(cls)}
 
 
 def unit_of(python_name: str) -> str:
-    """``duration``, ``bytes``, ``cpu``, ``rate``, ``percentage`` or nothing, by the suffix of the Python name."""
+    """Return the unit of a field's suffix: ``duration``, ``bytes``, ``cpu``, ``rate``, ``percentage`` or ""."""
     return next((unit for suffix, unit in SUFFIXES.items() if python_name.endswith(suffix)), "")

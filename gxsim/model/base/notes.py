@@ -1,40 +1,35 @@
-"""What a reader has to know about an input and an answer: left out, not modelled, assumed, unknown."""
+"""Notes that qualify an answer: what was left out, not modelled, ignored, assumed or unknown."""
 
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any
 
-LEFT_OUT = "left out"  # an object that an API server would refuse
-NOT_MODELLED = "not modelled"  # a kind, or a part of an object, that gxsim does not simulate
-NO_EFFECT = "without effect"  # a field that was given and changes nothing
-ASSUMED = "assumed"  # a value that the input does not give: from a version table, inferred, or a default
-UNKNOWN = "unknown"  # a value that nothing gives; the reason says what would make it known
-PLACED_ANEW = "pod placement is simulated"  # reason of an assumption
+LEFT_OUT = "left out"  # an object that an API server would reject
+NOT_MODELLED = "not modelled"  # a kind or field that gxsim does not simulate
+NO_EFFECT = "without effect"  # a field that is set but changes nothing
+ASSUMED = "assumed"  # a value that the input lacks: inferred, from the version table, or a default
+UNKNOWN = "unknown"  # a value that cannot be determined; the reason says how to supply it
+PLACED_ANEW = "pod placement is simulated"  # the reason of an assumption
 CATEGORIES = (LEFT_OUT, NOT_MODELLED, NO_EFFECT, ASSUMED, UNKNOWN)
 
 
-# What an assumed value decides; an answer lists those that it rests on.
+# Topics of assumptions. Each answer lists the notes on the topics that it depends on.
 ABOUT_NODE_LOSS = "node loss"
 ABOUT_PRESSURE = "pressure"  # memory or disks run short
-ABOUT_CONTROL_PLANE = "control plane"  # its servers or processes fail
-ABOUT_SERVERS = "servers"  # nodes of the control plane fail
-ABOUT_SERVICES = "services"  # which pods stand behind a Service
-ABOUT_START_UPS = "start-ups"  # how long a new pod takes to be ready
-ABOUT_PULLS = "image pulls"  # how long images take to a node that lacks them
+ABOUT_CONTROL_PLANE = "control plane"  # its nodes or processes fail
+ABOUT_SERVERS = "servers"  # control-plane nodes fail
+ABOUT_SERVICES = "services"  # which pods back a Service
+ABOUT_START_UPS = "start-ups"  # how long a new pod takes to become Ready
+ABOUT_PULLS = "image pulls"  # how long image pulls take
 ABOUT_RUN_TIMES = "run times"  # how long the pods of Jobs run
-ABOUT_ATTACHMENTS = "attachments"  # whether a lost node keeps the volumes of its pods
+ABOUT_ATTACHMENTS = "attachments"  # whether volumes stay attached to a failed node
 ABOUT_ETCD = "etcd"  # when its database is full
-ABOUT_USAGE = "usage"  # of CPU and memory, as it was measured
-ABOUT_REQUESTS = "requests"  # how many users send on the paths of the Model
-ABOUT_PATHS = "paths"  # what is assumed where the Model lacks paths, populations or stations
-ABOUT_PLAYING = "playing"  # how a run plays its faults, in an answer that rests on the runs of several scenarios
-ABOUT_OUTAGES = (
-    ABOUT_SERVICES,
-    ABOUT_START_UPS,
-    ABOUT_PULLS,
-    ABOUT_ATTACHMENTS,
-    ABOUT_USAGE,
-)  # of Services, whatever they come from
+ABOUT_USAGE = "usage"  # measured CPU and memory
+ABOUT_REQUESTS = "requests"  # the request rate on the Model's paths
+ABOUT_PATHS = "paths"  # defaults for missing paths, populations or stations
+ABOUT_PLAYING = "playing"  # how faults are simulated, in an answer that combines several scenarios
+# Every answer about Service outages depends on these, whatever the cause.
+ABOUT_OUTAGES = (ABOUT_SERVICES, ABOUT_START_UPS, ABOUT_PULLS, ABOUT_ATTACHMENTS, ABOUT_USAGE)
 
 
 class NoteCode(Enum):
@@ -49,16 +44,30 @@ class NoteCode(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Note:
-    """One line of the list that ends every answer.
+    """One entry in the list of caveats that accompanies every answer.
 
-    ``subject`` is an object (``Deployment shop/web``) or the path of a value (``controlPlane.nodeMonitorGracePeriod``),
-    ``value`` what was assumed, ``reason`` why or from where, ``source`` the ``file:line`` of the object.
-    ``about`` is one of the constants above for what matters to some answers only; empty for what every answer lists.
-    ``missing`` are the kinds that would tell and that the input lacks; what is missing is said first.
-    ``files`` are the paths in ``subject`` and ``reason``, for which stored documents have other names.
-    ``first`` says that a part of the input does not count against what its user may expect; that is said first, too.
-    ``field_path`` locates the invalid field of an object that is left out, and ``rejection`` is the API server's
-    objection without what follows from it.
+    Attributes
+    ----------
+    category
+        One of CATEGORIES.
+    subject
+        An object, such as ``Deployment shop/web``, or a field, such as ``controlPlane.nodeMonitorGracePeriod``.
+    reason
+        Why the note applies, or where the value came from.
+    value
+        The assumed value, if any.
+    source
+        ``file:line`` of the object.
+    about
+        An ``ABOUT_`` topic if only some answers need the note. Empty for all answers.
+    missing
+        The kinds that the input lacks and that would settle it. Such notes lead the answer.
+    files
+        The paths in ``subject`` and ``reason``. Stored results replace them with portable names.
+    first
+        True if the note leads the answer, because the user may expect the input to have another effect.
+    field_path, rejection
+        For a rejected object, the invalid field and the API server's error without its consequences.
     """
 
     category: str
@@ -75,6 +84,6 @@ class Note:
     rejection: str = ""
 
 
-def unknown_without(kind: str, subject: str, taken: str, source: str = "") -> Note:
-    """A note on what only objects of *kind* would tell, which the input lacks; *taken* is what the answer rests on."""
-    return Note(category=UNKNOWN, subject=subject, reason=taken, source=source, missing=(kind,))
+def unknown_without(kind: str, subject: str, assumption: str, source: str = "") -> Note:
+    """Build a note that *subject* is unknown because the input lacks *kind*. *assumption* is what is used instead."""
+    return Note(category=UNKNOWN, subject=subject, reason=assumption, source=source, missing=(kind,))

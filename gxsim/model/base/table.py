@@ -1,4 +1,4 @@
-"""Tables of results. A TableSchema declares each column once; files, pages and docs/tables.md read the declaration."""
+"""Result tables. A TableSchema declares each column once, for files, pages and docs/reference/tables.md."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from dataclasses import dataclass, field, replace
 from itertools import compress, groupby
 from typing import TYPE_CHECKING, Any
 
-SOONEST_S = 1e-6  # when a fault at 0 begins: it changes a cluster whose start is on record; tables say 0
+SOONEST_S = 1e-6  # a fault at 0 starts here, after the initial state is recorded; tables show it as 0
 
 if TYPE_CHECKING:
     import pandas
 
-UNITS = {  # by the end of a column's name
+UNITS = {  # by column name suffix
     "per_s": "per second",
     "_s": "seconds",
     "_bytes": "bytes",
@@ -44,9 +44,9 @@ class Joined(TypedCell):
 
 @dataclass(frozen=True, slots=True)
 class Column:
-    """A column of a table: its name with the unit at the end, the type of its values, and what they say.
+    """A table column. Its ``name`` ends with the unit, and ``meaning`` describes its values.
 
-    *title* is its heading in the terminal and on the page, where it is shown there as it is.
+    ``title`` is its heading in the terminal and on the page, if it is shown there unchanged.
     """
 
     name: str
@@ -56,13 +56,13 @@ class Column:
 
     @property
     def unit(self) -> str:
-        """The unit of its numbers, by the end of the name; empty for counts and texts."""
+        """The unit implied by the name's suffix, or "" for counts and text."""
         return next((unit for ending, unit in UNITS.items() if self.name.endswith(ending)), "")
 
 
 @dataclass(frozen=True, slots=True)
 class TableSchema:
-    """The declaration of a table: *about* says in one sentence what a row is, *given_by* which commands give it."""
+    """The declaration of a table. ``about`` describes one row, and ``given_by`` lists the commands that produce it."""
 
     name: str
     about: str
@@ -70,11 +70,11 @@ class TableSchema:
     given_by: tuple[str, ...] = ("gxsim run",)
 
     def __getitem__(self, name: str) -> Column:
-        """The column *name*; raises KeyError."""
+        """Return the column *name*. Raises KeyError."""
         return {column.name: column for column in self.columns}[name]
 
     def table(self, rows: Iterable[Mapping[str, Any]]) -> Table:
-        """A table of *rows*, each with a value for every column by name; raises KeyError for other names."""
+        """Build a table from *rows*, each a mapping with exactly the schema's columns. Raises KeyError otherwise."""
         names = {column.name for column in self.columns}
         values: dict[str, list[Any]] = {column.name: [] for column in self.columns}
         for row in rows:
@@ -89,22 +89,22 @@ class TableSchema:
         return Table(self, values)
 
     def for_each(self, placeholder: str, names: Iterable[str]) -> TableSchema:
-        """The schema of one input: columns with *placeholder* in their name stand there once for each of *names*."""
+        """Return the schema with each column whose name contains *placeholder* repeated for each of *names*."""
         columns: list[Column] = []
         listed = list(names)
         for varies, group in groupby(self.columns, key=lambda column: placeholder in column.name):
-            alike = list(group)
-            columns += (
-                [replace(column, name=column.name.replace(placeholder, name)) for name in listed for column in alike]
-                if varies
-                else alike
-            )
+            templates = list(group)
+            if not varies:
+                columns += templates
+                continue
+            for name in listed:
+                columns += [replace(column, name=column.name.replace(placeholder, name)) for column in templates]
         return replace(self, columns=tuple(columns))
 
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """Columns by name, each of equal length, as *schema* declares them."""
+    """Columns of equal length, by name, as declared by ``schema``."""
 
     schema: TableSchema
     columns: Mapping[str, Sequence[Any]] = field(repr=False)
@@ -125,12 +125,12 @@ class Table:
 
     @property
     def about(self) -> str:
-        """What a row is, in one sentence."""
+        """A one-sentence description of a row."""
         return self.schema.about
 
     @classmethod
     def stacked(cls, tables: Sequence[Table]) -> Table:
-        """Tables of one shape below one another."""
+        """Concatenate the rows of tables that have the same columns."""
         first = tables[0]
         columns = {name: [cell for table in tables for cell in table._typed_columns[name]] for name in first.columns}
         return replace(first, columns=columns)
@@ -139,7 +139,7 @@ class Table:
         return len(next(iter(self.columns.values()), ()))
 
     def rows(self) -> Iterator[dict[str, Any]]:
-        """Each row as a mapping, in order."""
+        """Yield each row as a dict, in order."""
         for values in zip(*self.columns.values(), strict=True):
             yield dict(zip(self.columns, values, strict=True))
 
@@ -149,12 +149,12 @@ class Table:
             yield dict(zip(self.columns, values, strict=True))
 
     def where(self, is_kept: Callable[[dict[str, Any]], bool]) -> Table:
-        """The same table with the rows that are kept."""
+        """Return a table with only the rows for which *is_kept* returns True."""
         kept = [is_kept(row) for row in self.rows()]
         return replace(self, columns={name: [*compress(cells, kept)] for name, cells in self._typed_columns.items()})
 
     def frame(self) -> pandas.DataFrame:
-        """The table as a DataFrame."""
+        """Convert the table to a DataFrame. pandas is imported only here, because importing it is slow."""
         import pandas
 
         return pandas.DataFrame(dict(self.columns))

@@ -1,4 +1,4 @@
-"""Everything manifests say: the desired state, and what a snapshot already binds."""
+"""The Cluster and its workloads, Services and storage objects, as loaded from manifests and snapshots."""
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
@@ -22,11 +22,11 @@ from gxsim.model.k8s.webhook import Webhook
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Claim(NamespacedName):
-    """A PersistentVolumeClaim; ``volume`` names the PersistentVolume once it is bound.
+    """A PersistentVolumeClaim (PVC). ``volume`` names its PV once it is bound.
 
-    ``storage_class`` None means that the field is absent and no default class filled it. ``manifest`` is the object
-    as admission judges it. *assumed* says that the input lacks it, and that a pod needs it; *missing* that it only
-    stands in for the claim of a running pod which the cluster no longer has, so that no other pod finds it.
+    ``storage_class`` is None if the field is absent and no default class applied. ``manifest`` is the object as
+    admission sees it. ``assumed`` means that a pod needs the PVC but the input lacks it. ``missing`` marks a stand-in
+    for the deleted PVC of a running pod, which no other pod can use.
     """
 
     namespace: str
@@ -46,15 +46,16 @@ class Claim(NamespacedName):
     source: str = ""
     assumed: bool = False
     missing: bool = False
-    pod: str = ""  # for whose ephemeral volume gxsim made it
-    pod_row: int = -1  # tells the volumes of pods of one name apart
+    pod: str = ""  # the pod whose ephemeral volume this is, if gxsim created the PVC
+    pod_row: int = -1  # distinguishes pods with the same name
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Volume:
-    """A PersistentVolume; ``node_affinity`` None reaches every node; ``claim`` is ``namespace/name`` of its claimRef.
+    """A PersistentVolume (PV). Every node can reach it if ``node_affinity`` is None.
 
-    ``csi_driver`` and ``csi_handle`` are empty for other kinds of volume; ``spec`` is the object's spec as written.
+    ``claim`` is the ``namespace/name`` of its claimRef. ``csi_driver`` and ``csi_handle`` are empty for non-CSI
+    volumes. ``spec`` is the spec as written.
     """
 
     name: str
@@ -70,13 +71,16 @@ class Volume:
     reclaim_policy: str = "Delete"
     csi_driver: str = ""
     csi_handle: str = ""
-    is_new: bool = field(default=False, compare=False)  # made by gxsim, after the input was saved
+    is_new: bool = field(default=False, compare=False)  # provisioned during the simulation
     spec: Mapping[str, Any] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StorageClass:
-    """*missing* says that the class is not in the input, *assumed* that nothing there names its provisioner either."""
+    """A StorageClass.
+
+    ``missing`` means that the input lacks it, and ``assumed`` that its provisioner is a guess too.
+    """
 
     name: str
     provisioner: str = ""
@@ -93,7 +97,7 @@ class StorageClass:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CronSchedule:
-    """What a CronJob says beside its Job; ``time_zone`` None is UTC, ``starting_deadline_s`` None never ends."""
+    """The scheduling fields of a CronJob. None means UTC for ``time_zone`` and no limit for ``starting_deadline_s``."""
 
     schedule: str
     time_zone: str | None = None
@@ -104,35 +108,52 @@ class CronSchedule:
     failed_history: int = 1
 
 
-# Kinds whose controllers replace pods, also by those of another template.
+# Kinds whose controllers replace their pods.
 REPLACING_PODS = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "DaemonSet")
 WITH_REPLICAS = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Workload(NamespacedName):
-    """A controller's desired state. *kind* is Deployment, StatefulSet, DaemonSet, ReplicaSet, Job or CronJob.
+    """A Deployment, StatefulSet, DaemonSet, ReplicaSet, Job or CronJob.
 
-    ``max_surge`` and ``max_unavailable`` are as written: a count, or a percentage such as ``25%``. ``update_strategy``
-    is RollingUpdate, Recreate or OnDelete, and ``partition`` None where it has no ``rollingUpdate``. A ReplicaSet of
-    the input that a Deployment owns carries ``owner``. A Job without ``completions`` is done when one of its pods has
-    succeeded and none is left; ``finished`` says that it was over when it was read. Fields of a CronJob's Job stand
-    here, its own in ``cron``.
+    A CronJob has its Job's fields here and its own in ``cron``. Status fields are set only by a snapshot.
 
-    What a snapshot says beside the desired state: ``update_revision`` and ``current_revision`` of a StatefulSet (values
-    of its pods' ``controller-revision-hash``), or the number that a Deployment and its newest ReplicaSet share;
-    ``was_available``: all pods of a Deployment's present template have been so;
-    ``active``, ``succeeded`` and ``failed`` pods of a Job, when it started and ended; ``active`` Jobs of a CronJob,
-    when it last made one; when the object was made; how many pods of its present template exist; and why new ones are
-    ``refused``, empty where the input does not have the API server's words. Absent in manifests.
-
-    ``claims_when_scaled`` is Retain, or Delete where the claims of a StatefulSet's pod go with it when there are to be
-    fewer replicas. ``revision_history_limit`` of a Deployment is None where it is the API's default.
-
-    ``job_rules`` has the policies of a Job, and ``job_progress`` what a snapshot says of its indexes and its end.
-
-    ``live`` is the same workload as the snapshot has it, where a manifest beside the snapshot changes its pods;
-    ``added`` says that only the manifest has it.
+    Attributes
+    ----------
+    owner
+        The controlling object, such as the Deployment of a ReplicaSet.
+    claims_when_scaled
+        Retain, or Delete if scaling a StatefulSet down deletes the PVCs of the removed pods.
+    update_strategy
+        RollingUpdate, Recreate or OnDelete.
+    partition
+        None if the strategy has no ``rollingUpdate``.
+    max_surge, max_unavailable
+        As written: a count, or a percentage such as ``25%``.
+    revision_history_limit
+        None for the API's default.
+    completions
+        None if the Job is done once one pod has succeeded and none is left.
+    job_rules, job_progress
+        A Job's policies, and the status of its indexes and completion.
+    finished
+        True if the Job had already ended when it was read.
+    live
+        The snapshot's version of this workload, if a manifest changes its pods.
+    added
+        True if a manifest adds this workload to a snapshot.
+    update_revision, current_revision
+        The ``controller-revision-hash`` values of a StatefulSet, or the revision number that a Deployment shares with
+        its newest ReplicaSet.
+    was_available
+        True if all pods of a Deployment's current template have been available.
+    succeeded, failed
+        Pod counts from a Job's status.
+    present_pods
+        The number of existing pods of the current template.
+    refused
+        Why the API server rejects new pods. Its message is empty if the input does not have it.
     """
 
     kind: str
@@ -195,22 +216,22 @@ class Workload(NamespacedName):
 
     @property
     def on_disruption(self) -> str:
-        """What a Job does about pods that were evicted or preempted: Count, Ignore, FailIndex or FailJob."""
+        """The Job's action for evicted or preempted pods: Count, Ignore, FailIndex or FailJob."""
         return next((rule.action for rule in self.job_rules.failure_rules if rule.on_disruption), COUNT)
 
     @property
     def full_key(self) -> tuple[str, str, str]:
-        """Kind, namespace and name, which no other workload shares."""
+        """The kind, namespace and name, which are unique among workloads."""
         return self.kind, self.namespace, self.name
 
     @property
     def owner_key(self) -> tuple[str, str, str] | None:
-        """The same of the workload that made it; None without one."""
+        """The kind, namespace and name of the owner, or None."""
         return (self.owner.kind, self.namespace, self.owner.name) if self.owner else None
 
 
 WEB_PORTS = (80, 443)
-NOT_FOR_USERS = ("metrics", "webhook")  # in names of ports
+NOT_FOR_USERS = ("metrics", "webhook")  # substrings of port names
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -222,11 +243,11 @@ class ServicePort:
 
     @property
     def is_for_users(self) -> bool:
-        """Whether its name does not say that Prometheus or the API server calls it."""
+        """True unless the port's name suggests that Prometheus or the API server calls it."""
         return not any(word in self.name for word in NOT_FOR_USERS)
 
     def is_port_of(self, template: PodTemplate) -> bool:
-        """Whether pods of *template* have this port: a number always, a name if a container gives it to a port.
+        """Return True if pods of *template* have the target port. A number always matches; a name must be declared.
 
         Source: FindPort in kubernetes staging/src/k8s.io/endpointslice/utils.go.
         """
@@ -235,12 +256,12 @@ class ServicePort:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Service(NamespacedName):
-    """``selector`` None selects nothing: what writes the Service's endpoints decides which pods it has.
+    """A Service. If ``selector`` is None, another controller manages its endpoints.
 
-    ``endpoints`` are then those pods as ``namespace/name``, None where the input does not say, and
-    ``outside_endpoints`` are addresses of no pod, such as a database outside the cluster. ``live`` is the Service as
-    the snapshot has it, where a manifest beside the snapshot changes its selector or its ports. ``called_ports`` are
-    the numbers or names of those ports that routes or the settings of callers name.
+    ``endpoints`` then lists their pods as ``namespace/name``, or is None if unknown. ``outside_endpoints`` are
+    addresses that belong to no pod, such as an external database. ``live`` is the snapshot's version if a manifest
+    changes the selector or ports. ``called_ports`` are the port numbers or names that routes or client settings refer
+    to.
     """
 
     namespace: str
@@ -264,7 +285,7 @@ class Service(NamespacedName):
     source: str = ""
 
     def beside(self, live: "Service") -> "Service":
-        """The Service as a change of *live*, which it names where that may reach other pods."""
+        """Return this Service with ``live`` set to its previous version, or to None if both reach the same pods."""
         if live is self and self.live is None:
             return self
         same = live.selector == self.selector and live.headless == self.headless and live._targets == self._targets
@@ -275,23 +296,23 @@ class Service(NamespacedName):
         return {(port.target_port, port.protocol) for port in self.ports}
 
     def container_in(self, template: PodTemplate) -> Container:
-        """The container of *template* that serves the requests to this Service: the likeliest of those that may."""
+        """Return the container of *template* that most likely serves this Service's requests."""
         return self.containers_in(template)[0]
 
     def containers_in(self, template: PodTemplate) -> list[Container]:
-        """The containers of *template* that may serve, the likeliest first; more than one where that is a guess.
+        """Return the containers of *template* that may serve this Service, most likely first.
 
-        They are those with the ports that are called, or with any port of the Service where the input names none.
+        Candidates declare a called port, or any port of the Service if no called port is known.
         """
         called = [port for port in self.ports if port.port in self.called_ports or port.name in self.called_ports]
         ports = sorted(called or self.ports, key=lambda port: (not port.is_for_users, port.port not in WEB_PORTS))
         owners = [template.container_with(port.target_port) for port in ports] or [None]
-        any_one = sorted(template.containers, key=lambda container: container.is_observer)
-        by_name = {one.name: one for owner in owners for one in ([owner] if owner else any_one)}
+        fallback = sorted(template.containers, key=lambda container: container.is_observer)
+        by_name = {container.name: container for owner in owners for container in ([owner] if owner else fallback)}
         return list(by_name.values()) or [Container(name="")]
 
     def selects(self, template: PodTemplate) -> bool:
-        """Whether the selector matches pods of *template*."""
+        """Return True if the selector matches pods of *template*."""
         return (
             self.selector is not None
             and self.namespace == template.namespace
@@ -299,10 +320,10 @@ class Service(NamespacedName):
         )
 
     def reaches(self, template: PodTemplate) -> bool:
-        """Whether pods of *template* are endpoints: selected, and with at least one of the ports.
+        """Return True if pods of *template* are endpoints: they are selected and have at least one target port.
 
-        The name of a headless Service resolves to all pods that it selects, whatever their ports
-        (EndpointSliceToEndpoints in coredns plugin/kubernetes/object/endpoint.go).
+        A headless Service resolves to all selected pods, regardless of ports (EndpointSliceToEndpoints in coredns
+        plugin/kubernetes/object/endpoint.go).
         """
         if not self.selects(template):
             return False
@@ -311,9 +332,10 @@ class Service(NamespacedName):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodDisruptionBudget(NamespacedName):
-    """``min_available`` or ``max_unavailable`` as written (count or percentage); ``selector`` None matches nothing.
+    """A PodDisruptionBudget (PDB). A ``selector`` of None matches no pods.
 
-    ``owner`` is the object that an operator made it for.
+    ``min_available`` and ``max_unavailable`` are counts or percentages, as written. ``owner`` is set if an operator
+    created the PDB.
     """
 
     namespace: str
@@ -329,9 +351,9 @@ class PodDisruptionBudget(NamespacedName):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CSINode:
-    """Volume limits per CSI driver on one node, and the node labels that say which volumes of it the node reaches.
+    """The attach limit and topology keys of each CSI driver on one node.
 
-    *assumed* says that gxsim made it for a node of a shape.
+    ``assumed`` means that gxsim created it for a node shape.
     """
 
     name: str
@@ -342,9 +364,9 @@ class CSINode:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CSIDriver:
-    """``storage_capacity`` says that the scheduler must ask the driver's CSIStorageCapacity objects for room.
+    """A CSIDriver. With ``storage_capacity``, the scheduler checks the driver's CSIStorageCapacity objects.
 
-    ``attach_required`` says that a volume is attached to a node before it is mounted there.
+    With ``attach_required``, a volume must be attached to a node before it is mounted there.
     """
 
     name: str
@@ -354,11 +376,10 @@ class CSIDriver:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CSIStorageCapacity:
-    """Room for one volume of a storage class on the nodes that ``node_topology`` selects (None: on none).
+    """Free capacity of a StorageClass on the nodes that ``node_topology`` selects. None selects no node.
 
-    ``limit_bytes`` is ``maximumVolumeSize``, or ``capacity`` where that is absent; None means unknown.
-    ``capacity_bytes`` is ``capacity``, 0 where that is absent. It is ``refreshed`` where a provisioner runs that takes
-    new volumes off it.
+    ``limit_bytes`` is ``maximumVolumeSize``, or else ``capacity``, or None if unknown. ``capacity_bytes`` is
+    ``capacity``, or 0 if absent. ``refreshed`` is True if a running provisioner subtracts new volumes from it.
     """
 
     name: str
@@ -371,7 +392,7 @@ class CSIStorageCapacity:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PriorityClass:
-    """``manifest`` is the object as admission reads it."""
+    """A PriorityClass. ``manifest`` is the object as admission reads it."""
 
     name: str
     value: int = 0
@@ -383,9 +404,9 @@ KIND_NOT_MODELLED = "kind not simulated"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Unmodelled:
-    """An object, or a part of one, that gxsim does not model; listed, never dropped in silence.
+    """An object or field that gxsim does not simulate and therefore reports.
 
-    ``about`` says which answers it matters to, as that of a Note. ``field`` names the field of a pod or Service.
+    ``about`` is the topic, as in a Note. ``field`` names the field of a pod or Service.
     """
 
     kind: str
@@ -397,47 +418,78 @@ class Unmodelled:
 
     @property
     def note(self) -> Note:
-        """The same as a line of the list that ends every answer."""
+        """The Note that reports this entry."""
         subject = f"{self.kind} {self.name}".rstrip()
         return Note(category=NOT_MODELLED, subject=subject, reason=self.reason, source=self.source, about=self.about)
 
 
-# Kinds of which a new or changed object may let pods go on that were refused for long: by the scheduler, by admission,
-# and by the kubelet.
+# Kinds whose creation or update can unblock pods that are stuck at the scheduler, admission and the kubelet,
+# respectively.
 PLACING_KINDS = frozenset({"Node", "PersistentVolume", "PersistentVolumeClaim", "PriorityClass", "StorageClass"})
 ADMITTING_KINDS = frozenset(
     {"LimitRange", "Namespace", "PriorityClass", "ResourceQuota", "RuntimeClass", "ServiceAccount"}
 )
 CONFIGURING_KINDS = frozenset({"ConfigMap", "Secret"})
-Configurations = Mapping[tuple[str, str, str], Mapping[str, Any]]  # such objects by kind, namespace and name
-RUNNING_KINDS = frozenset({"Pod", *REPLACING_PODS})  # of which a snapshot that shows what runs has at least one
+Configurations = Mapping[tuple[str, str, str], Mapping[str, Any]]  # by kind, namespace and name
+RUNNING_KINDS = frozenset({"Pod", *REPLACING_PODS})  # a snapshot of running workloads has at least one of these
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cluster:
-    """All objects of the input, resolved. ``namespaces`` maps a name to its labels.
+    """All Kubernetes objects of the input, after defaulting and admission.
 
-    ``quotas`` and ``limit_ranges`` are objects as written (dicts): admission reads the API's own shape.
-    ``taken_unix_s`` is when a snapshot was taken, in seconds since 1970: the newest time in it; None where no object
-    has ever been in a cluster.
-    ``flags`` are those of the control plane that the input shows, ``api_servers`` the addresses of its API servers.
-    ``notes`` are what was left out or assumed while the objects were read. ``exported_kinds`` are those that a
-    snapshot has, ``not_listed`` says why it lacks others, as far as it records that. ``partial_kinds`` are those that
-    it has for some namespaces only, each with the others that have pods. ``applied_kinds`` are those of the objects
-    that manifests beside a snapshot add or change.
-    ``shown_namespaces`` are those of which the snapshot had pods before these were rolled out, ``exported_namespaces``
-    those that it was limited to, empty for all; ``has_all_pods`` says whether it states to have those of all.
-    ``later_manifests`` are the objects that are applied in a run, by the file that a fault names.
-    ``measured`` is what its pods and nodes used. ``new_taints`` are those that manifests put on nodes that run pods,
-    by node, and that evict. ``runtime_classes`` are the names of those of a snapshot, None where it lists none.
-    ``configurations`` are its ConfigMaps and Secrets as written, ``accounts`` the namespaces and names of its
-    ServiceAccounts. ``whole_lists`` are those of these kinds, each with a namespace, of which it has all objects.
-    ``access_objects`` are its roles, bindings, ServiceAccounts and CustomResourceDefinitions, which only questions
-    about permissions read.
-    ``webhooks`` are those that refuse new pods while their Service, whose pods are in the input, does not answer.
-    ``pod_security`` is what the input shows of admission in each namespace that enforces a level.
-    ``has_new_defaults`` says that a LimitRange or PriorityClass is newer than the templates, which lack its defaults.
-    ``with_standby`` are the workloads, as ``namespace/name``, whose second pod ``--with`` adds as a copy of the first.
+    Attributes
+    ----------
+    namespaces
+        The labels of each namespace, by name.
+    quotas, limit_ranges
+        The objects as written, because admission reads the API's own shape.
+    flags
+        The command-line flags of the control plane that the input shows.
+    api_servers
+        The addresses of the API servers.
+    notes
+        What was left out or assumed while reading the objects.
+    taken_unix_s
+        The time of the snapshot, which is the newest time in it. None if no object came from a cluster.
+    exported_kinds
+        The kinds that the snapshot covers.
+    not_listed
+        The recorded reason why the snapshot lacks a kind, by kind.
+    partial_kinds
+        Kinds exported for only some namespaces, each mapped to the omitted namespaces that have pods.
+    applied_kinds
+        The kinds that manifests add to the snapshot or change in it.
+    shown_namespaces
+        The namespaces in which the snapshot had pods before manifests were rolled out.
+    exported_namespaces
+        The namespaces that the snapshot was limited to. Empty means all.
+    has_all_pods
+        True if the snapshot's header says that it has the pods of all namespaces.
+    later_manifests
+        Objects that a fault applies during a run, by file name.
+    measured
+        The measured usage of pods and nodes.
+    new_taints
+        NoExecute taints that manifests add to existing nodes, by node name.
+    runtime_classes
+        The names of the snapshot's RuntimeClasses, or None if it does not list that kind.
+    configurations
+        ConfigMaps and Secrets as written.
+    access_objects
+        Roles, bindings, ServiceAccounts and CustomResourceDefinitions. Only RBAC analysis reads them.
+    accounts
+        The namespace and name of each ServiceAccount.
+    whole_lists
+        The (kind, namespace) pairs for which the input has every ConfigMap, Secret or ServiceAccount.
+    with_standby
+        The workloads, as ``namespace/name``, to which ``--with`` adds a second pod as a copy of the first.
+    webhooks
+        Webhooks that reject new pods while their Service is down, if that Service's pods are in the input.
+    pod_security
+        The inferred Pod Security settings of each namespace that enforces a level.
+    has_new_defaults
+        True if a LimitRange or PriorityClass is newer than the templates, which therefore lack its defaults.
     """
 
     nodes: tuple[Node, ...] = ()
@@ -478,21 +530,21 @@ class Cluster:
     accounts: frozenset[tuple[str, str]] = frozenset()
     whole_lists: frozenset[tuple[str, str]] = frozenset()
     with_standby: frozenset[str] = frozenset()
-    pods_of_absent_nodes: tuple[Pod, ...] = ()  # as the input has them, where no node shape stands in for these nodes
-    has_placeholder_nodes: bool = False  # only their names are known, from the pods of a snapshot without Nodes
+    pods_of_absent_nodes: tuple[Pod, ...] = ()  # as read, unless node shapes replace their nodes
+    has_placeholder_nodes: bool = False  # only node names are known, from the pods of a snapshot without Nodes
     webhooks: tuple[Webhook, ...] = ()
     pod_security: Mapping[str, NamespaceSecurity] = field(default_factory=dict)
     has_new_defaults: bool = False
-    terminating_namespaces: frozenset[str] = frozenset()  # being deleted, so that nothing is created in them
+    terminating_namespaces: frozenset[str] = frozenset()  # nothing can be created in these
 
     @property
     def templates(self) -> list[PodTemplate]:
-        """Those of all workloads, then of all pods."""
+        """The templates of all workloads, then those of all pods."""
         return [*(workload.template for workload in self.workloads), *(pod.template for pod in self.pods)]
 
     @property
     def changes_snapshot(self) -> bool:
-        """Whether manifests beside a snapshot change which pods run, or which of them a Service has."""
+        """True if the applied manifests can change which pods run, or which pods a Service has."""
         if any(workload.live or workload.added for workload in self.workloads):
             return True
         if self.new_taints or any(service.live for service in self.services):
@@ -500,13 +552,13 @@ class Cluster:
         return bool(self.applied_kinds & (PLACING_KINDS | ADMITTING_KINDS | CONFIGURING_KINDS | {"Pod"}))
 
     def beside(self, services: Iterable[Service], nodes: Iterable[Node]) -> "Cluster":
-        """The cluster as a change of one with these *services* and *nodes*: with ``live`` Services and new taints."""
+        """Return the cluster with ``live`` Services and ``new_taints``, given the old *services* and *nodes*."""
         live = {(service.namespace, service.name): service for service in services}
-        had = {node.name: node.taints for node in nodes}
+        old_taints = {node.name: node.taints for node in nodes}
         taints = {
-            node.name: tuple(t for t in node.taints if t.effect == "NoExecute" and t not in had[node.name])
+            node.name: tuple(t for t in node.taints if t.effect == "NoExecute" and t not in old_taints[node.name])
             for node in self.nodes
-            if node.name in had
+            if node.name in old_taints
         }
         return replace(
             self,
@@ -515,30 +567,33 @@ class Cluster:
         )
 
     def webhooks_of(self, services: Collection[str]) -> list[Webhook]:
-        """The webhooks that call one of *services*, which are written ``namespace/name``."""
+        """Return the webhooks that call any of *services*, given as ``namespace/name``."""
         return [webhook for webhook in self.webhooks if webhook.service in services]
 
     def nodes_without_driver(self, driver: str) -> list[str]:
-        """Names of the nodes whose CSINode lacks a *driver* that others have: they cannot mount its volumes."""
+        """Return the names of the nodes whose CSINode lacks *driver* although others have it.
+
+        These nodes cannot mount the driver's volumes.
+        """
         lacking = [node for node in self.csi_nodes if driver not in node.topology_keys]
         return [node.name for node in lacking if not node.assumed] if len(lacking) < len(self.csi_nodes) else []
 
     def lacks(self, kind: str, namespace: str = "") -> bool:
-        """Whether a snapshot shows what runs and no object of *kind*: the cluster has none, or they were not exported.
+        """Return True if the input is a snapshot of running workloads but has no objects of *kind*.
 
-        Which of the two it is cannot be known from the input, whatever manifests beside the snapshot add. With a
-        *namespace*, a kind also lacks that the snapshot has for other namespaces only.
+        It is then unknown whether the cluster has none or they were not exported. Manifests do not change this. With
+        *namespace*, also return True if the kind was exported only for other namespaces.
         """
         if namespace in self.partial_kinds.get(kind, ()):
             return True
         return bool(self.exported_kinds & RUNNING_KINDS) and kind not in self.exported_kinds
 
     def lists(self, kind: str, namespace: str = "") -> bool:
-        """Whether a snapshot has the objects of *kind*, in *namespace* if one is given, so that others do not exist."""
+        """Return True if the snapshot covers *kind*, in *namespace* if given, so absent objects do not exist."""
         return kind in self.exported_kinds and not self.lacks(kind, namespace)
 
     def lacking(self, *kinds: str, namespace: str = "") -> tuple[str, ...]:
-        """Those of *kinds* that a snapshot lacks, for the note on what is assumed in their place."""
+        """Return those of *kinds* that the snapshot lacks, for the ``missing`` field of a Note."""
         return tuple(kind for kind in kinds if self.lacks(kind, namespace))
 
     def __repr__(self) -> str:

@@ -1,8 +1,10 @@
-"""The timers and limits of the control plane and the kubelet; defaults are those of K3s v1.33.5.
+"""Timers and limits of the control plane and the kubelet. The defaults are those of K3s v1.33.5.
 
-If the input names its Kubernetes release, the defaults in ``loader/control_plane/versions.py`` take their
-place. A comment says where the defaults below it come from: a constant or function and its file, in the repository
-kubernetes unless another one is named. *Chosen* are durations of work, for which there is no constant.
+If the input names its release, ``loader/control_plane/versions.py`` overrides the defaults.
+``loader/control_plane/nodes.py`` finds the control-plane nodes.
+
+Each comment gives the source of the defaults below it, in kubernetes/kubernetes unless another repository is named.
+"Assumed" marks durations of work, for which there is no upstream constant.
 """
 
 import math
@@ -13,14 +15,14 @@ from zoneinfo import ZoneInfo
 
 from gxsim.model.base.fields import file_name, spec
 
-Duration = float | tuple[float, float]  # fixed, or from the shortest to the longest
+Duration = float | tuple[float, float]  # fixed, or a (minimum, maximum) range
 
 POD_BACKOFF = "since Kubernetes 1.33, an idle scheduler retries pods without waiting for their back-off"
 ETCD_QUOTA_BYTES = 2 * 2**30
 
 
 class Flag(NamedTuple):
-    """A flag of a running process: as written, as a number (durations in seconds), and the object that shows it."""
+    """A command-line flag: its ``text``, its numeric ``value`` (seconds for durations), and where it is set."""
 
     name: str
     text: str
@@ -31,7 +33,11 @@ class Flag(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ControlPlane:
-    """kube-controller-manager, kube-scheduler, kube-apiserver and etcd; names are those of their flags."""
+    """Settings and timings of kube-controller-manager, kube-scheduler, kube-apiserver and etcd.
+
+    Field names follow their flags. Omitted fields come from the flags in the snapshot, or else from the Kubernetes
+    version.
+    """
 
     leader_election: bool = spec(
         True, doc="Whether the controller manager and scheduler use leader election and exit when they lose the lease"
@@ -51,13 +57,13 @@ class ControlPlane:
     retry_period_s: float = spec(2.0, doc="Interval between attempts to acquire the lease", gt=0)
     # RestartSec of the unit that install.sh of k3s writes
     supervisor_restart_s: float = spec(5.0, doc="Delay before systemd restarts an exited process", ge=0)
-    # chosen
+    # assumed
     component_start_s: float = spec(0.5, doc="Startup time of the controller manager and scheduler", ge=0)
     # k3s pkg/daemons/executor/embed.go
     single_process: bool = spec(
         True, doc="Whether the control plane, etcd and kubelet run as one process and exit together, as in K3s"
     )
-    # chosen
+    # assumed
     apiserver_start_s: float = spec(5.0, doc="Startup time of an API server", ge=0)
     # RequestTimeout of NewConfig in apiserver pkg/server/config.go
     request_timeout_s: float = spec(60.0, doc="Timeout of an API request while etcd is unavailable", gt=0)
@@ -73,7 +79,7 @@ class ControlPlane:
 
     # NodeMonitorPeriod of SetDefaults_KubeCloudSharedConfiguration in cloud-provider config/v1alpha1/defaults.go
     node_monitor_period_s: float = spec(5.0, doc="Interval between checks of the node leases", gt=0)
-    # The pause begins when a pass has ended: wait.UntilWithContext in Run of pkg/controller/nodelifecycle
+    # The period starts when a pass ends: wait.UntilWithContext in Run of pkg/controller/nodelifecycle
     node_monitor_marking_s: float = spec(
         0.0, doc="Time that a check takes to mark nodes and their pods, which delays later checks", ge=0
     )
@@ -160,14 +166,14 @@ class ControlPlane:
     volume_poll_s: float = spec(1.0, doc="Interval at which the scheduler checks whether a PVC is bound", gt=0)
     # BindTimeoutSeconds of SetDefaults_VolumeBindingArgs in pkg/scheduler/apis/config/v1/defaults.go
     volume_bind_timeout_s: float = spec(600.0, doc="Timeout for binding a PVC", gt=0)
-    # chosen
+    # assumed
     provision_s: float = spec(1.5, doc="Time to provision a volume", ge=0)
 
     # ReconcilerMaxWaitForUnmountDuration in pkg/controller/volume/attachdetach/attach_detach_controller.go
     detach_timeout_s: float = spec(
         360.0, doc="Time after which a volume is force-detached from an unresponsive node", gt=0
     )
-    # both chosen; a cloud takes longer
+    # both assumed; clouds take longer
     attach_s: float = spec(1.0, doc="Time to attach a network volume", ge=0)
     detach_s: float = spec(1.0, doc="Time to detach a network volume", ge=0)
     # EvictErrorRetryDelay and the flag --timeout in kubectl pkg/cmd/drain/drain.go
@@ -181,7 +187,7 @@ class ControlPlane:
         no_effect="a drain ends as soon as its last pod is gone",
     )
 
-    # these follow the version: versions.py has their sources
+    # these depend on the version; versions.py has their sources
     time_zone: str = spec("UTC", doc="Time zone of kube-controller-manager, used by CronJobs without `timeZone`")
     job_end_waits_for_pods: bool = spec(
         True, doc="Whether a Job becomes Complete or Failed only after all its pods have terminated"
@@ -208,26 +214,26 @@ class ControlPlane:
 
     def __post_init__(self) -> None:
         try:
-            if self.time_zone != "UTC":  # which needs no database of zones
+            if self.time_zone != "UTC":  # UTC needs no time zone database
                 ZoneInfo(self.time_zone)
-        except (ValueError, KeyError, OSError):  # for bad names, unknown ones, and folders such as Europe
+        except (ValueError, KeyError, OSError):  # invalid names, unknown names, and folders such as Europe
             raise ValueError(f"timeZone: expected a time zone such as Europe/Berlin, got {self.time_zone!r}") from None
 
     @property
     def lease_timeout_s(self) -> float:
-        """How long a leader waits for one renewal: NewFromKubeconfig in client-go tools/leaderelection/resourcelock."""
+        """The timeout of one lease renewal (NewFromKubeconfig in client-go tools/leaderelection/resourcelock)."""
         return max(1.0, self.renew_deadline_s / 2)
 
     @property
     def without_effect(self) -> Mapping[str, str]:
-        """The fields that change nothing beside the others, and why."""
+        """The fields that other settings make irrelevant, with the reason for each."""
         unread = ("pod_initial_backoff_s", "pod_max_backoff_s") if self.scheduler_pop_from_backoff else ()
         return dict.fromkeys(unread, POD_BACKOFF)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Kubelet:
-    """What every kubelet does by itself."""
+    """Settings and timings that apply to every kubelet. Omitted fields depend on the Kubernetes version."""
 
     # nodeLeaseRenewIntervalFraction in pkg/kubelet/kubelet.go, of a lease of 40 s
     lease_renew_s: float = spec(10.0, doc="Interval between node lease renewals", gt=0)
@@ -235,7 +241,7 @@ class Kubelet:
     status_period_s: float = spec(
         10.0, doc="Interval at which the kubelet checks whether to update the node status", gt=0
     )
-    # these four are chosen
+    # these four are assumed
     resync_s: float = spec(1.0, doc="Time after reconnecting until the kubelet reports and terminates pods", ge=0)
     start_s: float = spec(2.0, doc="Time from binding until the containers run, with images already present", ge=0)
     image_pull_s: float = spec(
@@ -249,7 +255,7 @@ class Kubelet:
     # imageBackOffPeriod and MaxImageBackOff in pkg/kubelet/kubelet.go
     pull_backoff_s: float = spec(10.0, doc="Initial back-off after a failed image pull. Doubles on each retry", gt=0)
     pull_backoff_cap_s: float = spec(300.0, doc="Maximum back-off after a failed image pull", gt=0)
-    # these three are chosen
+    # these three are assumed
     reboot_s: float = spec(0.0, doc="Additional time after a reboot before containers start", ge=0)
     restart_s: float = spec(1.0, doc="Time from the end of the back-off until the containers run again", ge=0)
     ready_s: float = spec(0.0, doc="Application startup time, from running containers to serving", ge=0)
@@ -257,7 +263,7 @@ class Kubelet:
     relist_s: float = spec(
         1.0, doc="Interval at which the kubelet detects container starts and exits. 0 detects them immediately", ge=0
     )
-    # both chosen
+    # both assumed
     run_s: float = spec(
         60.0, doc="Run time of pods that run to completion, unless a finished Job in the snapshot shows it", ge=0
     )
@@ -299,7 +305,7 @@ class Kubelet:
     eviction_period_s: float = spec(10.0, doc="Interval between checks of the eviction thresholds", gt=0)
     # podCleanupPollFreq in pkg/kubelet/eviction/eviction_manager.go
     eviction_cleanup_s: float = spec(1.0, doc="Interval between checks while an evicted pod is being cleaned up", gt=0)
-    # chosen
+    # assumed
     admission_s: float = spec(1.0, doc="Time from binding until a kubelet under pressure rejects the pod", gt=0)
     # ImageGCHighThresholdPercent and ImageGCLowThresholdPercent in pkg/kubelet/apis/config/v1beta1/defaults.go
     image_gc_high: float = spec(0.85, doc="Disk usage fraction at which image garbage collection starts", ge=0, le=1)
@@ -307,7 +313,7 @@ class Kubelet:
     # ImageGCPeriod in pkg/kubelet/kubelet.go
     image_gc_period_s: float = spec(300.0, doc="Interval between image garbage collection checks", gt=0)
 
-    # these follow the version: versions.py has their sources
+    # these depend on the version; versions.py has their sources
     restart_resets_readiness: bool = spec(
         True,
         doc="Whether a kubelet restart makes pods unready until their probes pass again (feature gate "
@@ -323,9 +329,9 @@ class Kubelet:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodTiming:
-    """Durations of the pods it selects; the first entry that matches counts. An absent one is the kubelet's.
+    """Startup, run and shutdown times of the matching pods. The first matching entry applies.
 
-    A range such as ``[20s, 1m]`` gives each pod, at each of its starts, any time within it with the same chance.
+    Omitted times come from `kubelet`. A range such as `[20s, 1m]` is sampled uniformly each time a pod starts.
     """
 
     namespaces: tuple[str, ...] = spec((), doc="Namespaces to match. Empty matches all", names="namespace")
@@ -357,13 +363,13 @@ class PodTiming:
     )
 
     def __post_init__(self) -> None:
-        for name, (least_s, most_s) in self.ranges_s.items():
-            if not 0 <= least_s <= most_s < math.inf:
+        for name, (min_s, max_s) in self.ranges_s.items():
+            if not 0 <= min_s <= max_s < math.inf:
                 raise ValueError(f"{file_name(name)}: the range must list the shorter time first")
 
     @property
     def ranges_s(self) -> dict[str, tuple[float, float]]:
-        """The durations that vary, by the name of their field."""
+        """The durations that are given as ranges, by field name."""
         durations = {name: getattr(self, name) for name in ("pull_s", "start_s", "ready_s", "stop_s")}
         return {name: value for name, value in durations.items() if isinstance(value, tuple)}
 

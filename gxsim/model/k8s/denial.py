@@ -1,14 +1,14 @@
-"""Why an API server refuses to store a new pod or claim."""
+"""The reason why admission rejects a new pod or PVC."""
 
 from dataclasses import dataclass
 
 QUOTA_EXCEEDED = "quota exceeded"  # a ResourceQuota has too little left
-QUOTA_UNSTATED = "quota unstated"  # a ResourceQuota bounds what a container does not state
+QUOTA_UNSTATED = "quota unstated"  # a ResourceQuota limits a resource that a container does not specify
 LIMIT_RANGE = "LimitRange"
 POD_SECURITY = "Pod Security"  # the level that the namespace enforces
-INVALID = "invalid"  # validation, after admission has changed the object
+INVALID = "invalid"  # validation failed after admission changed the object
 TERMINATING = "namespace terminating"
-WEBHOOK = "webhook"  # with failurePolicy Fail, and the call to it failed
+WEBHOOK = "webhook"  # a call to a webhook with failurePolicy Fail failed
 
 # Fields of a pod spec that refer to an object which admission looks up.
 PRIORITY_CLASS_NAME = "priorityClassName"
@@ -18,12 +18,12 @@ SERVICE_ACCOUNT_NAME = "serviceAccountName"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Denial:
-    """The decision of admission against the object *name* of the resource *plural* (``pods``).
+    """An admission rejection of the object ``name`` of the resource ``plural``, such as ``pods``.
 
-    ``rule`` is one of the constants above, empty for any other; ``rule_name`` the quota, LimitRange, level or webhook,
-    empty where it is not known; ``resources`` what a quota has too little of, or wants stated. ``problem`` says it in
-    the words of the API server, empty where a snapshot does not tell. ``advice`` is the field at fault and what to
-    write there, where that is known. ``pod_field`` is the reference in the pod spec that is at fault, if any.
+    ``problem`` is the API server's message, or "" if a snapshot does not have it. ``rule`` is one of the constants
+    above, or "". ``rule_name`` is the quota, LimitRange, level or webhook, if known. ``resources`` are those that a
+    quota lacks or requires. ``advice`` names the field to fix and its value, if known. ``pod_field`` is the pod spec
+    reference at fault, if any.
     """
 
     problem: str
@@ -37,7 +37,7 @@ class Denial:
     name: str = ""
 
     def __str__(self) -> str:
-        """The whole message of the API server."""
+        """Format the API server's full message."""
         if self.rule == WEBHOOK:  # an internal error, which does not name the object
             return self.problem
         if self.rule == INVALID and self.plural:  # only Pods are validated after admission
@@ -46,5 +46,5 @@ class Denial:
 
     @property
     def exceeded_quota(self) -> str:
-        """The name of the quota that has too little left; empty for another reason."""
+        """The name of the exceeded quota, or "" if there is another reason."""
         return self.rule_name if self.rule == QUOTA_EXCEEDED else ""

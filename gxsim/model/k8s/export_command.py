@@ -1,6 +1,6 @@
-"""The kinds of a snapshot, and the one line of kubectl that exports them: the same in help, messages and documentation.
+"""The kinds in a snapshot, and the kubectl command that exports them.
 
-``gxsim snapshot`` lists the same kinds.
+``gxsim snapshot``, the help, error messages and the documentation all use this list.
 """
 
 from dataclasses import dataclass
@@ -8,16 +8,16 @@ from dataclasses import dataclass
 from gxsim.model.k8s.rbac import RBAC_KINDS
 from gxsim.model.k8s.webhook import MUTATING, VALIDATING, WEBHOOK_KINDS
 
-NODE_LEASES = "kube-node-lease"  # the namespace in which each kubelet renews the Lease of its node
-EVERY = "*"  # namespace: such objects are in those of their drivers, not of the pods that they concern
+NODE_LEASES = "kube-node-lease"  # the namespace of the node Leases
+EVERY = "*"  # all namespaces: such objects are in their driver's namespace, not that of the pods
 
 
 @dataclass(frozen=True, slots=True)
 class ExportedKind:
-    """A kind that decides an answer: its name, and the short one that ``kubectl get`` takes, too.
+    """A kind that affects answers, with its ``short`` name for ``kubectl get``.
 
-    ``without`` says what an answer lacks where no object of the kind can be listed. ``namespace`` is where those that
-    count are, whatever pods a snapshot is about; ``fields`` is a field selector that they match.
+    ``without`` describes the effect of not having it. ``namespace`` is where to list it, regardless of the snapshot's
+    scope. ``fields`` is a field selector.
     """
 
     name: str
@@ -28,7 +28,7 @@ class ExportedKind:
 
     @property
     def plural(self) -> str:
-        """``NetworkPolicies`` for ``NetworkPolicy``."""
+        """The plural of the name, such as ``NetworkPolicies``."""
         if self.name.endswith("y"):
             return f"{self.name[:-1]}ies"
         return f"{self.name}{'es' if self.name.endswith('s') else 's'}"
@@ -91,7 +91,7 @@ EXPORTED_KINDS = (
         "csidrivers",
         "volumes of unknown CSI drivers are assumed to stay attached to a failed node",
     ),
-    # The youngest of them: since Kubernetes 1.21.
+    # The newest of these kinds, since Kubernetes 1.21.
     ExportedKind(
         "CSIStorageCapacity",
         "csistoragecapacities",
@@ -136,9 +136,11 @@ EXPORTED_KINDS = (
 _WITHOUT_NAMESPACE = frozenset(
     {"Node", "Namespace", "PersistentVolume", "StorageClass", "CSINode", "CSIDriver", "PriorityClass", "RuntimeClass"}
 ).union(WEBHOOK_KINDS, ["IngressClass", "ClusterRole", "ClusterRoleBinding"])
-# Those whose objects are in the namespaces of the pods that they concern.
-BESIDE_PODS = frozenset(one.name for one in EXPORTED_KINDS if not one.namespace and one.name not in _WITHOUT_NAMESPACE)
-# What an answer needs next once it has the objects of a kind, so that one command brings it, too.
+# Kinds whose objects are in the same namespace as the pods that they affect.
+BESIDE_PODS = frozenset(
+    kind.name for kind in EXPORTED_KINDS if not kind.namespace and kind.name not in _WITHOUT_NAMESPACE
+)
+# The kinds that are needed next once a kind is present, so that one command can fetch them all.
 NEEDED_WITH = {
     "Pod": ("ReplicaSet", "StatefulSet", "DaemonSet", "Job", "Service", "PodDisruptionBudget", "PersistentVolumeClaim"),
     "ReplicaSet": ("Deployment",),
@@ -147,9 +149,9 @@ NEEDED_WITH = {
     "PersistentVolume": ("StorageClass",),
 }
 SNAPSHOT = "gxsim snapshot cluster.json"
-# The same without gxsim. The server has to know all kinds of the line, else kubectl writes nothing at all
-# (resourceMappings in k8s.io/cli-runtime pkg/resource/builder.go); kinds that the user may not list are only skipped
-# (printGeneric in k8s.io/kubectl pkg/cmd/get/get.go). What has a field selector is not in it: kubectl has one for all
-# kinds, and a busy cluster has more Events than anything else.
+# The equivalent without gxsim. If the server does not know one of the kinds, kubectl prints nothing (resourceMappings
+# in k8s.io/cli-runtime pkg/resource/builder.go). Forbidden kinds are only skipped (printGeneric in k8s.io/kubectl
+# pkg/cmd/get/get.go). Kinds with a field selector are omitted: kubectl applies one selector to all kinds, and a busy
+# cluster has more Events than anything else.
 KINDS = ",".join(kind.short for kind in EXPORTED_KINDS if not kind.fields)
 EXPORT = f"kubectl get {KINDS} -A -o json > cluster.json"

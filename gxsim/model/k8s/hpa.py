@@ -1,4 +1,4 @@
-"""A HorizontalPodAutoscaler: between which numbers it keeps the replicas of a workload, by what, and how fast."""
+"""HorizontalPodAutoscalers (HPAs): their replica bounds, metrics and scaling behavior."""
 
 from dataclasses import dataclass, field
 
@@ -10,10 +10,10 @@ RESOURCE_SOURCES = ("Resource", "ContainerResource")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Metric:
-    """An entry of ``spec.metrics``, whose ``type`` is *source*.
+    """An entry of ``spec.metrics``. ``source`` is its ``type``.
 
-    *target* is in percent of the requests for a Utilization, else in thousandths. *described_kind* is that of the
-    object of an Object metric, *match_labels* select the series of an External one.
+    ``target`` is a percentage of requests for Utilization, and in thousandths otherwise. ``described_kind`` is the kind
+    of an Object metric's object. ``match_labels`` selects the series of an External metric.
     """
 
     source: str
@@ -30,12 +30,12 @@ class Metric:
 
     @property
     def is_of_pods(self) -> bool:
-        """Whether each pod has a value of its own."""
+        """True if each pod has its own value."""
         return self.source in (*RESOURCE_SOURCES, "Pods")
 
     @property
     def wording(self) -> str:
-        """What Events call it (computeStatusFor… in kubernetes pkg/controller/podautoscaler/horizontal.go)."""
+        """The metric's name in Events (computeStatusFor… in kubernetes pkg/controller/podautoscaler/horizontal.go)."""
         if self.target_type == UTILIZATION:
             return f"{self.name} {'container ' if self.container else ''}resource utilization (percentage of request)"
         if self.source in RESOURCE_SOURCES:
@@ -53,7 +53,7 @@ class Metric:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ScalingPolicy:
-    """At most *value* pods, or percent, come or go within *period_s*; *type* is Pods or Percent."""
+    """A limit of ``value`` added or removed per ``period_s``. ``type`` is Pods or Percent."""
 
     type: str
     value: int
@@ -62,7 +62,7 @@ class ScalingPolicy:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ScalingRules:
-    """``scaleUp`` or ``scaleDown``; where *window_s* or *tolerance* is None, that of the control plane holds."""
+    """``scaleUp`` or ``scaleDown``. A ``window_s`` or ``tolerance`` of None uses the control plane's default."""
 
     policies: tuple[ScalingPolicy, ...]
     select_policy: str = "Max"
@@ -80,9 +80,10 @@ class Behavior:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Autoscaler:
-    """*target* is kind, namespace and name; *applied* says that a manifest gives the bounds, not the snapshot alone.
+    """An HPA. ``target`` is the kind, namespace and name of its workload.
 
-    *metrics* is empty where the input does not show them.
+    ``applied`` is True if it comes from a manifest and not only from the snapshot. ``metrics`` is empty if the input
+    does not show them.
     """
 
     name: str
@@ -97,14 +98,14 @@ class Autoscaler:
 
     @property
     def key(self) -> str:
-        """``namespace/name``."""
+        """The HPA's ``namespace/name``."""
         return f"{self.target[1]}/{self.name}"
 
     def replicas(self, manifest: int, live: int) -> int:
-        """What it makes of the replicas of a *manifest* where it had set *live*, 0 where there were none.
+        """Return the replicas after a manifest sets *manifest* on a workload that had *live*, or 0 if it is new.
 
-        The load is as before, so that it returns to the number from before, within its bounds. A workload with 0 is
-        left alone (reconcileAutoscaler in kubernetes pkg/controller/podautoscaler/horizontal.go).
+        The load is unchanged, so the HPA returns to the previous count within its bounds. It leaves a workload with 0
+        replicas alone (reconcileAutoscaler in kubernetes pkg/controller/podautoscaler/horizontal.go).
         """
         if manifest == 0 and self.least != 0:
             return 0

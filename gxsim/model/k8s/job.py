@@ -1,10 +1,10 @@
-"""What a Job says beyond its counts: completion indexes, podFailurePolicy, successPolicy, and how far it has come."""
+"""Job policies and status: completion indexes, podFailurePolicy and successPolicy."""
 
 from collections.abc import Set
 from dataclasses import dataclass
 
 COUNT, IGNORE, FAIL_INDEX, FAIL_JOB = "Count", "Ignore", "FailIndex", "FailJob"  # actions of a podFailurePolicy
-COMPLETE, FAILED = "Complete", "Failed"  # final conditions of a Job, and those that come before them
+COMPLETE, FAILED = "Complete", "Failed"  # a Job's final conditions; the next two precede them
 SUCCESS_CRITERIA_MET, FAILURE_TARGET = "SuccessCriteriaMet", "FailureTarget"
 # Annotations of pods; k8s.io/api batch/v1/types.go
 COMPLETION_INDEX = "batch.kubernetes.io/job-completion-index"
@@ -13,9 +13,9 @@ INDEX_FAILURES = "batch.kubernetes.io/job-index-failure-count"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailureRule:
-    """A rule of a podFailurePolicy, about the condition DisruptionTarget or about exit codes.
+    """A podFailurePolicy rule that matches the DisruptionTarget condition or exit codes.
 
-    ``operator`` is In or NotIn, and empty in a rule about conditions. ``container`` is empty where any one counts.
+    ``operator`` is In or NotIn, or "" in a condition rule. An empty ``container`` matches any container.
     """
 
     action: str
@@ -27,13 +27,13 @@ class FailureRule:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SuccessRule:
-    """A rule of a successPolicy: *count* of the *indexes*; None is any index, and all of them."""
+    """A successPolicy rule: ``count`` of the ``indexes`` must succeed. None means any index, or all of them."""
 
     indexes: tuple[range, ...] | None = None
     count: int | None = None
 
     def is_met(self, succeeded: Set[int]) -> bool:
-        """Source: matchSuccessPolicy in kubernetes pkg/controller/job/success_policy.go."""
+        """Return True if the *succeeded* indexes satisfy the rule (matchSuccessPolicy in pkg/controller/job)."""
         if self.indexes is None:
             return self.count is not None and len(succeeded) >= max(1, self.count)
         among = sum(any(index in interval for interval in self.indexes) for index in succeeded)
@@ -42,7 +42,7 @@ class SuccessRule:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JobRules:
-    """``completionMode: Indexed`` with the fields that need it, and the rules of the podFailurePolicy in order."""
+    """A Job's completion mode, per-index limits, and failure and success rules in order."""
 
     indexed: bool = False
     backoff_limit_per_index: int | None = None
@@ -53,7 +53,7 @@ class JobRules:
 
 @dataclass(frozen=True, slots=True)
 class JobEnd:
-    """How a Job ends: reason and message of its conditions."""
+    """The outcome of a Job, with the reason and message of its condition."""
 
     succeeded: bool
     reason: str
@@ -62,7 +62,7 @@ class JobEnd:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JobProgress:
-    """What the status of a Job in a snapshot says of its indexes, and of its end once that is decided."""
+    """The indexes in a live Job's status, and its outcome once that is decided."""
 
     completed_indexes: tuple[range, ...] = ()
     failed_indexes: tuple[range, ...] = ()
@@ -70,6 +70,6 @@ class JobProgress:
 
 
 def index_ranges(text: str) -> tuple[range, ...]:
-    """The indexes of ``1,3-5``; a part that is no number or interval is left out, as parseIndexesFromString does."""
+    """Parse indexes such as ``1,3-5``. Invalid parts are skipped, as in parseIndexesFromString."""
     ends = (part.split("-") for part in text.split(","))
     return tuple(range(int(end[0]), int(end[-1]) + 1) for end in ends if all(map(str.isdecimal, end)))

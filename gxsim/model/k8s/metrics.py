@@ -1,4 +1,4 @@
-"""What pods and nodes were measured to use: at one moment, as ``kubectl top`` shows it, or over a period."""
+"""CPU and memory usage of pods and nodes, at one instant or over a period."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -7,14 +7,14 @@ from gxsim.model.base.fields import spec
 
 GROUP = "metrics.k8s.io"
 POD_METRICS, NODE_METRICS = "PodMetrics", "NodeMetrics"
-MEASURED = "measured"  # begins the source of each entry
+MEASURED = "measured"  # prefix of each measured entry's source
 TAKE_USAGE = "gxsim snapshot records it from kubectl top"
-LEAST_MOMENTS = 20  # for a 95th percentile: one of twenty is above it
+LEAST_MOMENTS = 20  # samples needed for a 95th percentile
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Usage:
-    """What one pod of a workload really uses, on average while it runs."""
+    """The average CPU and memory that each running pod of a workload actually uses."""
 
     namespace: str = spec(doc="Namespace of the workload")
     workload: str = spec(doc="Name of the workload. Shell patterns such as orderer* are allowed")
@@ -28,7 +28,10 @@ class Usage:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostUsage:
-    """What each node uses outside pods: K3s and etcd, a web server, the system. The first entry that matches counts."""
+    """CPU and memory that each matching node uses outside pods, such as for K3s, etcd or the system.
+
+    The first matching entry applies.
+    """
 
     node_selector: Mapping[str, str] = spec(doc="Node labels to match. Empty matches all nodes", factory=dict)
     cpu_milli: int = spec(doc="Total CPU usage", ge=0)
@@ -38,11 +41,11 @@ class HostUsage:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Measured:
-    """``pods`` and the mean of those of ``workloads`` by ``namespace/name``; what ``hosts`` use outside pods, by node.
+    """Measured usage of ``pods`` and mean usage of ``workloads``, by ``namespace/name``, and of ``hosts``, by node.
 
-    The ``source`` of each entry says when it was measured. ``containers`` has the most memory that a container of
-    each name used, in bytes, by workload. ``p95`` is the 95th percentile of one pod, by workload, and
-    ``most_memory`` its largest sample, in bytes.
+    Each entry's ``source`` says when it was measured. The remaining fields are keyed by workload: ``containers`` has
+    the highest memory in bytes per container name, ``p95`` the 95th percentile per pod, and ``max_memory_bytes`` the
+    largest sample.
     """
 
     pods: Mapping[str, Usage] = field(default_factory=dict)

@@ -10,7 +10,7 @@ class NamespacedName:
 
     @property
     def key(self) -> str:
-        """``namespace/name``, or just the name of a cluster-scoped object."""
+        """The ``namespace/name``, or just the name of a cluster-scoped object."""
         return f"{self.namespace}/{self.name}" if self.namespace else self.name
 
 

@@ -1,4 +1,4 @@
-"""Network policies of all kinds in one form: which pods they are about, and their rules for each direction."""
+"""One representation for all kinds of network policy: the selected pods, and the rules for each direction."""
 
 from dataclasses import dataclass
 
@@ -9,16 +9,16 @@ INGRESS, EGRESS = "ingress", "egress"
 PROTOCOLS = ("TCP", "UDP", "SCTP")
 LAST_PORT = 65_535
 ACCEPT, DENY, PASS = "Accept", "Deny", "Pass"
-# In the order in which they are asked; Tier in kubernetes-sigs/network-policy-api apis/v1alpha2.
+# In evaluation order: Tier in kubernetes-sigs/network-policy-api apis/v1alpha2.
 ADMIN, NAMESPACED, BASELINE = "Admin", "NetworkPolicy", "Baseline"
-OF_PLUGIN = "plugin"  # in place of a tier: a kind of Cilium, Calico or the like, whose rules are not read
+OF_PLUGIN = "plugin"  # pseudo-tier for the policies of CNI plugins such as Cilium and Calico, whose rules are not read
 GROUP = "policy.networking.k8s.io"
-CLUSTER_KINDS = ("ClusterNetworkPolicy", "AdminNetworkPolicy", "BaselineAdminNetworkPolicy")  # of that group
+CLUSTER_KINDS = ("ClusterNetworkPolicy", "AdminNetworkPolicy", "BaselineAdminNetworkPolicy")  # in GROUP
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodSelection:
-    """The pods with labels that ``pods`` matches, in ``namespace`` or else in all that ``namespaces`` matches."""
+    """The pods that match ``pods``, in ``namespace`` if it is set, or else in those that match ``namespaces``."""
 
     namespace: str = ""
     namespaces: LabelSelector = LabelSelector()
@@ -27,7 +27,7 @@ class PodSelection:
 
 @dataclass(frozen=True, slots=True)
 class IPBlock:
-    """The addresses of *cidr*, less those of the ranges *excepted*."""
+    """The addresses in ``cidr``, minus the ``excepted`` ranges."""
 
     cidr: str
     excepted: tuple[str, ...] = ()
@@ -35,7 +35,7 @@ class IPBlock:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Peers:
-    """The other sides of the connections that a rule is about; any one of them has to match."""
+    """The remote ends that a rule applies to. A connection must match any one of them."""
 
     pods: tuple[PodSelection, ...] = ()
     blocks: tuple[IPBlock, ...] = ()
@@ -45,7 +45,7 @@ class Peers:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PolicyPort:
-    """The ports from ``first`` to ``last``, or the target's with this ``name``; of any protocol where that is empty."""
+    """The ports from ``first`` to ``last``, or the destination's port ``name``. An empty ``protocol`` matches any."""
 
     protocol: str = "TCP"
     first: int = 1
@@ -55,7 +55,10 @@ class PolicyPort:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PolicyRule:
-    """``peers`` None are all, and no ``ports`` are all. ``path`` is its place in the spec, such as ``ingress[0]``."""
+    """One rule, at ``path`` in the spec, such as ``ingress[0]``.
+
+    ``peers`` None and empty ``ports`` match everything.
+    """
 
     path: str
     name: str = ""
@@ -66,10 +69,10 @@ class PolicyRule:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NetworkPolicy(NamespacedName):
-    """A NetworkPolicy, a ClusterNetworkPolicy or one of the two kinds before it, or a policy of a network plugin.
+    """A NetworkPolicy, a ClusterNetworkPolicy or one of its two predecessors, or a CNI plugin's policy.
 
-    ``namespace`` is empty for a kind of the whole cluster. ``ingress`` or ``egress`` is None where the policy is not
-    about that direction. Within a tier the lowest ``priority`` is asked first.
+    ``namespace`` is empty for cluster-scoped kinds. ``ingress`` or ``egress`` is None if the policy does not cover that
+    direction. Within a tier, the lowest ``priority`` is evaluated first.
     """
 
     kind: str = "NetworkPolicy"
@@ -84,21 +87,21 @@ class NetworkPolicy(NamespacedName):
 
     @property
     def title(self) -> str:
-        """Such as ``NetworkPolicy shop/default-deny``."""
+        """The kind and key, such as ``NetworkPolicy shop/default-deny``."""
         return f"{self.kind} {self.key}"
 
     @property
     def selections(self) -> list[PodSelection]:
-        """Its subject, and the pods among the peers of its rules."""
+        """The subject, followed by the pod peers of all rules."""
         rules = (*(self.ingress or ()), *(self.egress or ()))
         return [self.subject, *(pods for rule in rules if rule.peers for pods in rule.peers.pods)]
 
     def rules(self, side: str) -> tuple[PolicyRule, ...] | None:
-        """The rules for INGRESS or EGRESS; None where the policy is not about that side."""
+        """Return the rules for INGRESS or EGRESS, or None if the policy does not cover that direction."""
         return self.ingress if side == INGRESS else self.egress
 
     def restricts(self, side: str) -> bool:
-        """Whether it may refuse a connection on this *side*."""
+        """Return True if the policy may deny a connection in the direction *side*."""
         rules = self.rules(side)
         if rules is None:
             return False

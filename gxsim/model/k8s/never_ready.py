@@ -1,15 +1,15 @@
-"""What a pod template alone shows to keep all of its pods from getting ready."""
+"""Find mistakes in a pod spec that keep all of its pods from becoming Ready."""
 
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 Object = Mapping[str, Any]
-_PLACEHOLDER = re.compile(r"[${<]|^[A-Z_]+(:.*)?$")  # which a tool replaces before the manifest is applied
+_PLACEHOLDER = re.compile(r"[${<]|^[A-Z_]+(:.*)?$")  # replaced by a tool before the manifest is applied
 
 
 def why_never_ready(spec: Object) -> str:
-    """Why no pod with this *spec* gets ready; empty where nothing in it says so."""
+    """Return why no pod with this *spec* can become Ready, or "" if the spec shows no reason."""
     return next((message for _, message in _reasons(spec)), "")
 
 
@@ -32,12 +32,14 @@ def _reasons(spec: Object) -> Iterator[tuple[str, str]]:
 
 
 def idle_liveness_probes(spec: Object) -> list[str]:
-    """Which liveness probes of *spec* cannot be run; such a one ends nothing."""
-    return [why for one in spec.get("containers") or () for why in _probes_without_port(one, "livenessProbe")]
+    """Describe each liveness probe in *spec* that names an undeclared port. Such a probe never restarts anything."""
+    return [
+        why for container in spec.get("containers") or () for why in _probes_without_port(container, "livenessProbe")
+    ]
 
 
 def _probes_without_port(container: Object, *kinds: str) -> Iterator[str]:
-    """Source: ResolveContainerPort in kubernetes pkg/probe/util.go."""
+    """Describe each probe of *kinds* that names an undeclared port (ResolveContainerPort in pkg/probe/util.go)."""
     names = {port.get("name") for port in container.get("ports") or ()}
     for kind in kinds:
         probe = container.get(kind) or {}
@@ -47,7 +49,7 @@ def _probes_without_port(container: Object, *kinds: str) -> Iterator[str]:
 
 
 def _is_malformed(image: str) -> bool:
-    """Whether *image* has an empty tag, or capitals in its repository (normalize.go of distribution/reference)."""
+    """Return True if *image* has an empty tag or an upper-case repository (normalize.go in distribution/reference)."""
     if _PLACEHOLDER.search(image):
         return False
     first, slash, rest = image.partition("@")[0].partition("/")

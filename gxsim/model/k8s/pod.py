@@ -1,4 +1,4 @@
-"""A pod as the scheduler, the controllers and the kubelet see it."""
+"""Pods and pod templates, as the scheduler, the controllers and the kubelet see them."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
@@ -11,17 +11,17 @@ from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorT
 
 # Annotation of pods whose requests a VerticalPodAutoscaler set (kubernetes/autoscaler, its admission controller).
 VPA_UPDATES = "vpaUpdates"
-SAVED_NEEDS = "gxsim/needs"  # annotation in which gxsim snapshot keeps the Services that dropped settings name
+SAVED_NEEDS = "gxsim/needs"  # annotation in which gxsim snapshot keeps the Services that dropped settings named
 UNCONFIGURED = "CreateContainerConfigError"  # pkg/kubelet/kuberuntime/kuberuntime_container.go
 BACK_OFF = "CrashLoopBackOff"
-STARTING = ("ContainerCreating", "PodInitializing")  # reasons of containers to wait that pass
-NODE_CONDITIONS = "node.kubernetes.io/"  # prefix of the taints for conditions of nodes
-DEFAULT_TOLERATION_S = 300.0  # that DefaultTolerationSeconds adds (plugin/pkg/admission/defaulttolerationseconds)
+STARTING = ("ContainerCreating", "PodInitializing")  # transient waiting reasons of containers
+NODE_CONDITIONS = "node.kubernetes.io/"  # prefix of the taints for node conditions
+DEFAULT_TOLERATION_S = 300.0  # added by plugin/pkg/admission/defaulttolerationseconds
 
 
 @dataclass(frozen=True, slots=True)
 class Toleration:
-    """``toleration_s`` None tolerates for ever; an empty key with Exists tolerates every taint."""
+    """A toleration. ``toleration_s`` None means forever. An empty key with Exists tolerates every taint."""
 
     key: str = ""
     operator: str = "Equal"
@@ -49,11 +49,11 @@ class PreferredNodeTerm:
 
 @dataclass(frozen=True, slots=True)
 class PodAffinityTerm:
-    """Pods meant by an affinity term; *weight* is 0 for a required one.
+    """A pod affinity or anti-affinity term. ``weight`` is 0 if it is required.
 
-    ``selector`` None matches no pod. The namespaces meant are ``namespaces`` and those whose labels match
-    ``namespace_selector`` (None: none); both empty mean the pod's own, which load fills in. They must share the pod's
-    own values of the labels in ``match_label_keys``, and have others of those in ``mismatch_label_keys``.
+    A ``selector`` of None matches no pod. The term covers ``namespaces`` and those that match ``namespace_selector``.
+    If both are absent, the loader fills in the pod's own namespace. Matching pods share the pod's values for
+    ``match_label_keys`` and differ in ``mismatch_label_keys``.
     """
 
     topology_key: str
@@ -65,19 +65,21 @@ class PodAffinityTerm:
     mismatch_label_keys: tuple[str, ...] = ()
 
     def covers(self, namespace: str, labels: Mapping[str, str]) -> bool:
-        """Whether the term is about pods of the *namespace* with these *labels*."""
+        """Return True if the term applies to the *namespace* that has these *labels*."""
         selector = self.namespace_selector
         return namespace in self.namespaces or (selector is not None and selector.matches(labels))
 
-    def selects(self, own: Mapping[str, str], labels: Mapping[str, str]) -> bool:
-        """Whether the term of a pod with *own* labels means one with these *labels*, whatever its namespace.
+    def selects(self, owner_labels: Mapping[str, str], labels: Mapping[str, str]) -> bool:
+        """Return True if the term, on a pod with *owner_labels*, matches a pod with *labels*. Namespaces are ignored.
 
-        A key that the pod itself lacks is ignored (applyLabelKeysToLabelSelector in pkg/registry/core/pod/strategy.go).
+        So is a key that the owner lacks (applyLabelKeysToLabelSelector in pkg/registry/core/pod/strategy.go).
         """
         if self.selector is None or not self.selector.matches(labels):
             return False
-        same = all(labels.get(key) == own[key] for key in self.match_label_keys if key in own)
-        return same and all(labels.get(key) != own[key] for key in self.mismatch_label_keys if key in own)
+        same = all(labels.get(key) == owner_labels[key] for key in self.match_label_keys if key in owner_labels)
+        return same and all(
+            labels.get(key) != owner_labels[key] for key in self.mismatch_label_keys if key in owner_labels
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +90,10 @@ class PodAffinity:
 
 @dataclass(frozen=True, slots=True)
 class TopologySpreadConstraint:
-    """``selector`` None selects no pod; the scheduler merges the pod's values of ``match_label_keys`` into it."""
+    """A topology spread constraint. A ``selector`` of None selects no pod.
+
+    The scheduler merges the pod's values for ``match_label_keys`` into the selector.
+    """
 
     topology_key: str
     max_skew: int
@@ -112,14 +117,18 @@ class Probe:
 
 @dataclass(frozen=True, slots=True)
 class PreStop:
-    """A preStop hook; before its sleep it ``stops_first`` the server, or runs the program ``unknown_first``."""
+    """A preStop hook that sleeps for ``sleep_s``.
+
+    ``stops_first`` is True if it stops the server before sleeping. ``unknown_first`` names an unrecognised program that
+    it runs before sleeping.
+    """
 
     sleep_s: float = 0.0
     stops_first: bool = False
     unknown_first: str = ""
 
 
-# Chosen: words in the names or images of containers that watch an application, which answers without them.
+# Heuristic: words in the name or image of a sidecar that only observes the application and serves no requests.
 OBSERVERS = frozenset(
     ("exporter", "metrics", "log", "logs", "logger", "fluent", "fluentd", "promtail", "filebeat", "reloader")
 )
@@ -127,7 +136,7 @@ OBSERVERS = frozenset(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Container:
-    """Requests and limits: cpu in milli, everything else in bytes or counts."""
+    """A container. Requests and limits are in millicores for cpu, and in bytes or counts otherwise."""
 
     name: str
     image: str = ""
@@ -146,35 +155,35 @@ class Container:
 
     @property
     def pre_stop_s(self) -> float:
-        """What its preStop hook takes."""
+        """The duration of the preStop hook."""
         return self.pre_stop.sleep_s
 
     @property
     def listens_for_s(self) -> float:
-        """For how long it takes new connections once its pod is deleted, if the grace period allows."""
+        """The time for which it accepts connections after its pod is deleted, if the grace period allows."""
         return 0.0 if self.pre_stop.stops_first else self.pre_stop.sleep_s
 
     @property
     def is_observer(self) -> bool:
-        """Whether its name or image says that it exports metrics, ships logs or reloads settings."""
+        """True if its name or image suggests a metrics exporter, log shipper or config reloader."""
         return not OBSERVERS.isdisjoint(f"{self.name}-{self.image_name}".replace("_", "-").split("-"))
 
     def is_in(self, other: "Container") -> bool:
-        """Whether *other* has this image and all requests and limits that are given here."""
+        """Return True if *other* has this container's image and all of its requests and limits."""
         return self.image == other.image and self.is_sized_as(other)
 
     def is_sized_as(self, other: "Container") -> bool:
-        """Whether *other* has all requests and limits that are given here."""
+        """Return True if *other* has all of this container's requests and limits, with equal values."""
         return self.requests.items() <= other.requests.items() and self.limits.items() <= other.limits.items()
 
     def has_image_of(self, other: "Container") -> bool:
-        """Whether *other* has the same image, perhaps from another registry."""
+        """Return True if *other* has the same image name and tag, possibly from another registry."""
         return self.image.rpartition("/")[2] == other.image.rpartition("/")[2]
 
 
 @dataclass(frozen=True, slots=True)
 class HostPort:
-    """A port taken on the node; *ip* ``0.0.0.0`` collides with every address."""
+    """A port bound on the node. The ``ip`` 0.0.0.0 conflicts with every address."""
 
     ip: str
     protocol: str
@@ -183,10 +192,7 @@ class HostPort:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClaimTemplate:
-    """A volumeClaimTemplate: the claim that each pod gets, of its StatefulSet or for an ephemeral volume.
-
-    ``manifest`` is it as written.
-    """
+    """The PVC template of a StatefulSet or a generic ephemeral volume. ``manifest`` is the template as written."""
 
     name: str
     storage_class: str | None
@@ -199,18 +205,32 @@ class ClaimTemplate:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class PodTemplate:
-    """What all pods made from one template share. Compared and hashed by identity: build it once, share it.
+    """The fields shared by all pods of one template. It is compared and hashed by identity, so build it once.
 
-    ``requests`` are the effective requests (init containers, sidecars, overhead and pod-level resources applied), cpu
-    in milli; ``scored_requests`` are cpu in milli and memory in bytes as LeastAllocated counts them, where a container
-    without a request counts 100m and 200 MiB. ``node_name`` is where a controller has its pods bound without the
-    scheduler; a running pod does not tell what bound it. ``claims`` name PersistentVolumeClaims in the pod's namespace.
-    ``named_ports`` are the names that a Service may target, each with its protocol. ``volumes`` are all volumes as
-    written. ``manifest`` is the Pod object itself, as admission judges it; ``written`` is its spec before admission
-    added to it, empty where that is not known. ``refusal`` is why admission refuses what ``written`` states,
-    ``unconfigured`` what a kubelet says of a ConfigMap that the pods need and that is missing.
-    ``ephemeral_volumes`` are the generic ephemeral volumes; once the template is that of one pod, their claims are
-    ``ephemeral_claims`` and among ``claims``.
+    Attributes
+    ----------
+    requests
+        Effective requests, including init containers, sidecars, overhead and pod-level resources. cpu is in milli.
+    scored_requests
+        Millicores and bytes as LeastAllocated counts them: a container without requests counts 100m and 200 MiB.
+    manifest
+        The admitted Pod object.
+    written
+        The pod spec before admission, or empty if unknown.
+    node_name
+        The node to which a controller binds its pods, bypassing the scheduler. A running pod does not reveal this.
+    named_ports
+        The (name, protocol) pairs that a Service can target.
+    claims
+        The names of the PVCs, in the pod's namespace.
+    ephemeral_volumes, ephemeral_claims
+        The generic ephemeral volumes and, after ``for_pod``, the names of their PVCs, which are also in ``claims``.
+    volumes
+        All volumes as written.
+    refusal
+        Why admission rejects the spec in ``written``, or None.
+    unconfigured
+        The kubelet's message about a missing ConfigMap or Secret, or "".
     """
 
     namespace: str
@@ -248,65 +268,71 @@ class PodTemplate:
     host_network: bool = False
     refusal: Denial | None = None
     unconfigured: str = ""
-    saved_needs: str = field(default="", repr=False)  # the annotation SAVED_NEEDS of its workload
+    saved_needs: str = field(default="", repr=False)  # the SAVED_DEPENDENCIES annotation of its workload
 
     def of_pod(self, name: str) -> "PodTemplate":
-        """This template with the claims that the pod *name* has for its ephemeral volumes.
+        """Return this template with the PVC names that the pod *name* gets for its ephemeral volumes.
 
         Source: VolumeClaimName in k8s.io/component-helpers storage/ephemeral/ephemeral.go.
         """
         if not self.ephemeral_volumes:
             return self
-        own = tuple(f"{name}-{volume.name}" for volume in self.ephemeral_volumes)
-        claims = (*self.lasting_claims, *own)
-        return self if claims == self.claims else replace(self, claims=claims, ephemeral_claims=own)
+        ephemeral = tuple(f"{name}-{volume.name}" for volume in self.ephemeral_volumes)
+        claims = (*self.lasting_claims, *ephemeral)
+        return self if claims == self.claims else replace(self, claims=claims, ephemeral_claims=ephemeral)
 
     def container_with(self, port: int | str) -> Container | None:
-        """The container that declares the *port* with this number or name; None where none does."""
+        """Return the container that declares the *port* with this number or name, or None."""
         declared = (self.manifest.get("spec") or {}).get("containers") or ()
         for container, fields in zip(self.containers, declared, strict=False):
-            if any(port in (own.get("containerPort"), own.get("name")) for own in fields.get("ports") or ()):
+            if any(port in (entry.get("containerPort"), entry.get("name")) for entry in fields.get("ports") or ()):
                 return container
         return None
 
     @property
     def lasting_claims(self) -> tuple[str, ...]:
-        """The claims that outlive the pod, and that its replacement has, too."""
-        own = self.ephemeral_claims
-        return tuple(name for name in self.claims if name not in own) if own else self.claims
+        """The names of the PVCs that outlive the pod, which its replacement also mounts."""
+        ephemeral = self.ephemeral_claims
+        return tuple(name for name in self.claims if name not in ephemeral) if ephemeral else self.claims
 
     @property
     def claim_keys(self) -> list[str]:
-        """``namespace/name`` of each PVC."""
+        """The ``namespace/name`` of each PVC."""
         return [f"{self.namespace}/{name}" for name in self.claims] if self.claims else []
 
     @property
     def lasting_claim_keys(self) -> list[str]:
-        """``namespace/name`` of each PVC that outlives the pod."""
+        """The ``namespace/name`` of each PVC that outlives the pod."""
         return [f"{self.namespace}/{name}" for name in self.lasting_claims] if self.claims else []
 
     def makes(self, other: "PodTemplate") -> bool:
-        """Whether pods of this template look like *other*, a pod or another template: admission only adds to them.
+        """Return True if *other* could be a pod of this template, given that admission only adds fields.
 
-        Compared are images and resources of the containers that this template names, and where it wants to run.
+        This compares container images and resources, the node selector and pod anti-affinity.
         """
         containers = {container.name: container for container in other.containers}
         return (
-            all(c.name in containers and c.is_in(containers[c.name]) for c in self.containers)
+            all(
+                container.name in containers and container.is_in(containers[container.name])
+                for container in self.containers
+            )
             and self.node_selector.items() <= other.node_selector.items()
             and self.pod_anti_affinity == other.pod_anti_affinity
         )
 
     def is_written_like(self, other: "PodTemplate") -> bool:
-        """Whether a controller keeps its pods when its template becomes *other*."""
-        written = [(one.manifest.get("spec"), one.labels, one.annotations, one.refusal) for one in (self, other)]
+        """Return True if changing a workload's template to *other* would not start a rollout."""
+        written = [
+            (template.manifest.get("spec"), template.labels, template.annotations, template.refusal)
+            for template in (self, other)
+        ]
         return written[0] == written[1]
 
     def runs_like(self, other: "PodTemplate") -> bool:
-        """Whether *other*, a pod, may come of this template: it has all that this says of where pods run and when they
-        leave, and what it has beyond that may be of admission.
+        """Return True if the running pod's template *other* has all of this one's containers and placement rules.
 
-        A webhook may have named another registry, and a VerticalPodAutoscaler other requests.
+        Extra fields in *other* may come from admission. A webhook may also have changed the image registry, and a
+        VerticalPodAutoscaler the requests.
         """
         containers = {container.name: container for container in other.containers}
         pairs = [(container, containers.get(container.name)) for container in self.containers]
@@ -318,13 +344,16 @@ class PodTemplate:
             }
             for template in (self, other)
         )
-        stated = {toleration for toleration in self.tolerations if toleration.toleration_s != DEFAULT_TOLERATION_S}
+        configured = {toleration for toleration in self.tolerations if toleration.toleration_s != DEFAULT_TOLERATION_S}
         return (
-            all(pair and own.has_image_of(pair) and (resized or own.is_sized_as(pair)) for own, pair in pairs)
+            all(
+                running and container.has_image_of(running) and (resized or container.is_sized_as(running))
+                for container, running in pairs
+            )
             and self.node_selector.items() <= other.node_selector.items()
             and self.pod_anti_affinity == other.pod_anti_affinity
             and spread <= others_spread
-            and stated <= set(other.tolerations)
+            and configured <= set(other.tolerations)
             and (self.node_affinity in (None, other.node_affinity) or other.is_pinned)
             and len(self.pod_affinity.required) <= len(other.pod_affinity.required)
             and self.priority_class_name in ("", other.priority_class_name)
@@ -332,22 +361,22 @@ class PodTemplate:
         )
 
     def additions(self, other: "PodTemplate") -> tuple[str, ...]:
-        """Fields of *other*, a pod that may come of this template, that say more of where it runs than this."""
-        own = {toleration for toleration in other.tolerations if not toleration.key.startswith(NODE_CONDITIONS)}
-        more = {
+        """Return the names of the placement fields in which the pod template *other* goes beyond this one."""
+        tolerations = {toleration for toleration in other.tolerations if not toleration.key.startswith(NODE_CONDITIONS)}
+        added = {
             "nodeSelector": other.node_selector.keys() - self.node_selector.keys(),
-            "tolerations": own - set(self.tolerations),
+            "tolerations": tolerations - set(self.tolerations),
             "nodeAffinity": self.node_affinity is None and other.node_affinity is not None and not other.is_pinned,
             "podAffinity": len(other.pod_affinity.required) > len(self.pod_affinity.required),
             "topologySpreadConstraints": len(other.topology_spread_constraints) > len(self.topology_spread_constraints),
         }
-        return tuple(name for name, addition in more.items() if addition)
+        return tuple(name for name, addition in added.items() if addition)
 
     @property
     def runs_to_completion(self) -> bool:
-        """Whether its pods do some work once and end, as the steps of a build: none is asked whether it is ready.
+        """True if its pods run once and exit, like build steps: they never restart and have no readiness check.
 
-        ``restartPolicy`` alone does not tell: that of KubeVirt's machines is Never, too, and they have a readiness gate
+        ``restartPolicy: Never`` alone is not enough. KubeVirt's virtual machines use it too, with a readiness gate
         (kubevirt pkg/virt-controller/services/template.go).
         """
         gates = (self.manifest.get("spec") or {}).get("readinessGates")
@@ -356,12 +385,12 @@ class PodTemplate:
 
     @property
     def why_never_ready(self) -> str:
-        """What keeps all pods of this template from getting ready; empty where nothing in the input does."""
+        """The reason why no pod of this template can become Ready, or "" if the input shows none."""
         return self.unconfigured or never_ready.why_never_ready(self.manifest.get("spec") or {})
 
     @property
     def is_pinned(self) -> bool:
-        """Whether it names its node in an affinity, as pods of DaemonSets do."""
+        """True if its node affinity selects a node by name, as in DaemonSet pods."""
         return self.node_affinity is not None and any(term.fields for term in self.node_affinity.terms)
 
 
@@ -372,7 +401,7 @@ BUILT_IN_OWNER_KINDS = frozenset(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OwnerReference:
-    """The controller that made an object."""
+    """The controller that owns an object."""
 
     kind: str
     name: str
@@ -385,28 +414,45 @@ class OwnerReference:
 
     @property
     def returns_with_node(self) -> bool:
-        """Whether it makes its pod anew once the node is back, ``restartPolicy: Never`` or not: Longhorn's do.
+        """True if the owner recreates its pod when the node returns, even with ``restartPolicy: Never``.
 
-        Source: handlePod in longhorn-manager controller/instance_manager_controller.go.
+        Longhorn does this (handlePod in longhorn-manager controller/instance_manager_controller.go).
         """
         return self.kind == "InstanceManager"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pod:
-    """One pod of the input: bare, or bound as a snapshot shows it.
+    """A pod from a snapshot or a bare Pod manifest. Times and durations are None if the pod does not show them.
 
-    ``start_s`` is ``status.startTime`` as seconds since the epoch; None when absent. ``phase`` is as the API holds it.
-    ``static`` pods belong to the kubelet of their node, the API has a mirror of them only. All other times are seconds
-    since 1970, too: when the object was made, when the scheduler chose its node, when its deletion was asked for (with
-    ``deletion_grace_s`` to end), since when the Ready condition is as it is, when the containers last started and last
-    ended. ``restarts`` is that of the container with the most, and ``last_run_s`` how long that one ran before it last
-    ended. ``waiting`` is why a container does not run, such as CrashLoopBackOff; empty where all run.
-    ``start_up_s`` is how long the containers ran before they were ready, or longer where they ceased to be since;
-    ``init_s`` how long init containers ran before, ``pull_s`` what else passed since the kubelet took the pod, mostly
-    to pull images; ``ran_s`` how long containers ran that have succeeded. Each is None where the pod does not show it.
-    ``ips`` are its addresses, those of its node on a host network. ``placed`` says that gxsim chose its node, when it
-    rolled out a manifest beside the snapshot.
+    Attributes
+    ----------
+    start_s
+        ``status.startTime`` in Unix seconds.
+    static
+        True if the kubelet owns the pod and the API holds only its mirror.
+    deleted_unix_s, deletion_grace_s
+        When deletion was requested, and its grace period.
+    ready_since_unix_s
+        The last transition of the Ready condition.
+    started_unix_s, exited_unix_s
+        When the containers last started and last exited.
+    start_up_s
+        The time from container start to Ready. It is too long if the pod lost and regained readiness.
+    init_s
+        How long the init containers ran.
+    pull_s
+        The remaining time between ``start_s`` and container start, which is mostly image pulls.
+    ran_s
+        How long the containers of a succeeded pod ran.
+    restarts, last_run_s
+        The highest restart count of any container, and the duration of that container's last run.
+    waiting
+        The reason why a container is not running, such as CrashLoopBackOff, or "".
+    ips
+        The pod's addresses, which are the node's with host networking.
+    placed
+        True if gxsim chose the node while rolling out a manifest.
     """
 
     name: str
@@ -447,5 +493,5 @@ class Pod:
 
     @property
     def owner_key(self) -> tuple[str, str, str] | None:
-        """Kind, namespace and name of its controller; None for a bare pod."""
+        """The kind, namespace and name of its controller, or None for a bare pod."""
         return (self.owner.kind, self.template.namespace, self.owner.name) if self.owner else None

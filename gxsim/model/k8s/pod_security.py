@@ -1,18 +1,19 @@
-"""What an input shows of Pod Security admission in one namespace, beyond the labels of the namespace."""
+"""Pod Security admission settings of a namespace that are inferred from its pods and not from its labels."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 Key = tuple[str, str, str]  # kind, namespace, name
-Repair = tuple[str, str, str]  # a check, a field, and the value at fault there that a mutating webhook replaces
+Repair = tuple[str, str, str]  # check, field and violating value that a mutating webhook replaces
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadSecurity:
-    """Of one workload: the ``labels`` of its pods, and where its object has their template, such as ``spec.template.``.
+    """Pod Security details of one workload.
 
-    ``repairs`` are what its running pods show, None without any. ``lines`` has ``file:line`` of the fields at fault by
-    their paths in a pod, ``source`` that of the object.
+    ``labels`` are its pod labels. ``prefix`` is the path to its pod template, such as ``spec.template.``. ``repairs``
+    are the mutations that its running pods show, or None without pods. ``lines`` maps the path of each violating pod
+    field to its ``file:line``, and ``source`` is the location of the object.
     """
 
     labels: Mapping[str, str]
@@ -24,10 +25,11 @@ class WorkloadSecurity:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NamespaceSecurity:
-    """Of one namespace: the minor version of the API server, None where it is not known, and its ``workloads``.
+    """Pod Security details of one namespace.
 
-    Unless it ``is_judged``, no pod is refused there. ``exempt_classes`` are RuntimeClasses whose pods are let in, and
-    ``repairs`` those of all its workloads.
+    ``server_minor`` is the API server's minor version, or None if unknown. No pod is rejected unless ``is_enforced`` is
+    True. Pods with a RuntimeClass in ``exempt_classes`` are always admitted. ``repairs`` has the mutations of all
+    workloads.
     """
 
     server_minor: int | None = None
@@ -37,8 +39,15 @@ class NamespaceSecurity:
     workloads: Mapping[Key, WorkloadSecurity] = field(default_factory=dict)
 
     def workload(self, key: Key | None, labels: Mapping[str, str]) -> WorkloadSecurity | None:
-        """The workload with *key*; without a key, the one whose pods have most of *labels* and no others."""
+        """Return the workload with *key*.
+
+        If *key* is None, return the one with the largest label subset of *labels*.
+        """
         if key is not None:
             return self.workloads.get(key)
-        alike = (one for one in self.workloads.values() if one.labels and one.labels.items() <= labels.items())
-        return max(alike, key=lambda one: len(one.labels), default=None)
+        candidates = (
+            workload
+            for workload in self.workloads.values()
+            if workload.labels and workload.labels.items() <= labels.items()
+        )
+        return max(candidates, key=lambda workload: len(workload.labels), default=None)

@@ -1,4 +1,4 @@
-"""Roles, their bindings, and the requests that they decide (rbac.authorization.k8s.io/v1)."""
+"""RBAC roles, bindings and the requests that they authorise (rbac.authorization.k8s.io/v1)."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -12,7 +12,7 @@ BINDING_KINDS = ("ClusterRoleBinding", "RoleBinding")
 RBAC_KINDS = (*ROLE_KINDS, *BINDING_KINDS)
 ACCOUNT, USER, GROUP = "ServiceAccount", "User", "Group"
 ANY = "*"
-BUILT_IN = "built in"  # the source of what an API server creates by itself
+BUILT_IN = "built in"  # the source of the API server's bootstrap objects
 # Source: k8s.io/apiserver pkg/authentication/user/user.go and pkg/authentication/serviceaccount/util.go.
 MASTERS = "system:masters"
 AUTHENTICATED = "system:authenticated"
@@ -27,24 +27,24 @@ Key = tuple[str, str, str]  # kind, namespace and name
 
 
 class Lines(Protocol):
-    """Where an object and its fields stand."""
+    """Locates an object and its fields in a file."""
 
     @property
     def source(self) -> str:
-        """``file:line`` of the object."""
+        """The ``file:line`` of the object."""
 
     def at(self, path: Sequence[str | int]) -> str:
-        """``file:line`` of the field at *path*."""
+        """Return the ``file:line`` of the field at *path*."""
 
 
-Written = tuple[Mapping[str, Any], Lines]  # an object in the API's own shape, not yet read
+Written = tuple[Mapping[str, Any], Lines]  # an unparsed API object with its location
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Request:
-    """What is asked of an API server: *verb* on a resource, or on the *url* of something that is none.
+    """A request to the API server: a ``verb`` on a resource, or on a non-resource ``url``.
 
-    An empty ``namespace`` is the whole cluster: all namespaces at once, or a resource that is in none.
+    An empty ``namespace`` means all namespaces, or a cluster-scoped resource.
     """
 
     verb: str
@@ -57,20 +57,20 @@ class Request:
 
     @property
     def full_resource(self) -> str:
-        """The resource as rules write it: ``pods`` or ``pods/log``."""
+        """The resource as written in rules, such as ``pods`` or ``pods/log``."""
         return f"{self.resource}/{self.subresource}" if self.subresource else self.resource
 
     @property
     def patterns(self) -> tuple[str, ...]:
-        """The entries of ``resources`` that cover the resource; ``pods/*`` is none of them."""
+        """The ``resources`` entries that match this request. ``pods/*`` is not one of them."""
         return (self.full_resource, ANY, *([f"{ANY}/{self.subresource}"] if self.subresource else []))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rule:
-    """One rule; rules that allow the same in the same words are equal.
+    """One rule of a role. Rules with the same text are equal.
 
-    It is written as ``rules[index]`` of the role ``role``, which may be another than the one that aggregates it.
+    It is defined as ``rules[index]`` of ``role``, which may differ from the role that aggregates it.
     """
 
     verbs: tuple[str, ...] = ()
@@ -84,11 +84,11 @@ class Rule:
 
     @property
     def source(self) -> str:
-        """``file:line`` of the rule, which is searched for now."""
+        """The ``file:line`` of the rule, looked up on demand."""
         return self.lines.at(("rules", self.index)) if self.lines else BUILT_IN
 
     def allows(self, request: Request) -> bool:
-        """Whether the rule covers *request*, whatever its namespace.
+        """Return True if the rule matches *request*, ignoring the namespace.
 
         Source: kubernetes pkg/apis/rbac/v1/evaluation_helpers.go.
         """
@@ -107,20 +107,20 @@ class Rule:
 
     @property
     def targets(self) -> Sequence[str]:
-        """Its URLs, or its resources as in ``deployments.apps/scale``."""
+        """The rule's URLs, or its resources in the form ``deployments.apps/scale``."""
         groups = [f".{group}" if group else "" for group in self.api_groups]
         parts = [resource.partition("/") for resource in self.resources]
         return self.urls or [f"{name}{group}{slash}{part}" for group in groups for name, slash, part in parts]
 
     def __str__(self) -> str:
-        """The rule as in ``get, list on deployments.apps named web``."""
+        """Format the rule as in ``get, list on deployments.apps named web``."""
         names = f" named {', '.join(self.resource_names)}" if self.resource_names else ""
         return f"{', '.join(self.verbs)} on {', '.join(self.targets)}{names}"
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Subject(NamespacedName):
-    """A User, a Group, or a ServiceAccount, which alone has a namespace."""
+    """A User, Group or ServiceAccount. Only a ServiceAccount has a namespace."""
 
     kind: str
     name: str
@@ -128,14 +128,14 @@ class Subject(NamespacedName):
 
     @property
     def user(self) -> str:
-        """The name under which it is authenticated; empty for a group."""
+        """The user name that it authenticates as, or "" for a group."""
         if self.kind == ACCOUNT:
             return f"{ACCOUNT_PREFIX}{self.namespace}:{self.name}"
         return self.name if self.kind == USER else ""
 
     @property
     def groups(self) -> tuple[str, ...]:
-        """The groups that it is in by its name alone; for a group, itself and those that all its members are in.
+        """The groups implied by its name. For a group, these are itself and those that all its members are in.
 
         Source: WithImpersonation in k8s.io/apiserver pkg/endpoints/filters/impersonation.go.
         """
@@ -152,7 +152,7 @@ class Subject(NamespacedName):
 
 
 def subject_of_user(user: str) -> Subject:
-    """The ServiceAccount that is authenticated as *user*, else the User of that name."""
+    """Return the ServiceAccount that authenticates as *user*, or else the User with that name."""
     namespace, _, name = user.removeprefix(ACCOUNT_PREFIX).partition(":")
     if user.startswith(ACCOUNT_PREFIX) and namespace and name and ":" not in name:
         return Subject(ACCOUNT, name, namespace)
@@ -161,7 +161,7 @@ def subject_of_user(user: str) -> Subject:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Named(NamespacedName):
-    """What roles and bindings have in common. ``is_live`` says that an API server returned the object."""
+    """The common fields of roles and bindings. ``is_live`` is True if an API server returned the object."""
 
     kind: str
     name: str
@@ -179,7 +179,7 @@ class Named(NamespacedName):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Role(Named):
-    """A Role or ClusterRole. ``aggregates`` select the ClusterRoles whose rules take the place of its own."""
+    """A Role or ClusterRole. ``aggregates`` selects the ClusterRoles whose rules replace its own."""
 
     rules: tuple[Rule, ...] = ()
     labels: Mapping[str, str] = field(default_factory=dict, hash=False)
@@ -188,7 +188,7 @@ class Role(Named):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Binding(Named):
-    """A RoleBinding, which holds in its namespace, or a ClusterRoleBinding, which holds everywhere."""
+    """A RoleBinding, which applies in its namespace, or a ClusterRoleBinding, which applies everywhere."""
 
     role_kind: str
     role_name: str
@@ -200,5 +200,5 @@ class Binding(Named):
 
     @property
     def role(self) -> str:
-        """Its role, as in ``ClusterRole view``."""
+        """The role's kind and name, such as ``ClusterRole view``."""
         return f"{self.role_kind} {self.role_name}"

@@ -1,12 +1,12 @@
-"""Which Kubernetes a node runs, by the version its kubelet gives."""
+"""Parse the Kubernetes version and distribution from a kubelet version string."""
 
 import re
 from dataclasses import dataclass
 
-# By their names in a version. Empty stands for kubeadm and all others that keep the defaults of Kubernetes.
+# Keyed by the name in a version string. "" is kubeadm and any other that keeps the Kubernetes defaults.
 DISTRIBUTIONS = {"": "kubeadm and others", "k3s": "K3s", "rke2": "RKE2", "eks": "EKS", "gke": "GKE", "aks": "AKS"}
 MANAGED = ("eks", "gke", "aks")
-AKS_LABEL = "kubernetes.azure.com/cluster"  # of nodes of AKS, whose versions do not name it (its page use-labels)
+AKS_LABEL = "kubernetes.azure.com/cluster"  # identifies AKS nodes, whose version does not (AKS docs, use-labels)
 LATEST_PATCH = 999
 
 _VERSION = re.compile(r"v?1\.(\d+)(?:\.(\d+))?(?:[.+-].*)?", re.ASCII)
@@ -16,7 +16,7 @@ _DISTRIBUTION = re.compile(r"\+(k3s|rke2)|-(eks|gke|aks)", re.ASCII)
 
 @dataclass(frozen=True, slots=True)
 class Release:
-    """``minor`` is 33 of ``v1.33.5+k3s1``, ``patch`` 5, ``distribution`` one of ``DISTRIBUTIONS``."""
+    """A release. In ``v1.33.5+k3s1``, ``minor`` is 33, ``patch`` is 5 and ``distribution`` is ``k3s``."""
 
     minor: int
     distribution: str = ""
@@ -24,7 +24,7 @@ class Release:
 
     @classmethod
     def parse(cls, version: str) -> "Release":
-        """The release that a ``kubeletVersion`` names; without a patch, the latest. Raises ValueError."""
+        """Parse a ``kubeletVersion``. A missing patch means the latest. Raises ValueError."""
         match = _VERSION.fullmatch(version)
         if not match:
             raise ValueError(f"expected a Kubernetes version such as v1.33 or v1.33.5+k3s1, got {version!r}")

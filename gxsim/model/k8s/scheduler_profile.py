@@ -18,7 +18,7 @@ StrategyType = Literal["LeastAllocated", "MostAllocated", "RequestedToCapacityRa
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ScoringStrategy:
-    """How NodeResourcesFit scores; ``shape`` is (utilisation %, score 0..10) for RequestedToCapacityRatio."""
+    """The scoring strategy of NodeResourcesFit. ``shape`` has (utilisation %, score 0 to 10) points."""
 
     type: StrategyType = "LeastAllocated"
     resources: Mapping[str, int] = field(default_factory=lambda: dict(CPU_AND_MEMORY))
@@ -27,16 +27,16 @@ class ScoringStrategy:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Profile:
-    """The default profile of kube-scheduler v1.34 unless said otherwise.
+    """A kube-scheduler profile. The defaults are those of v1.34.
 
-    ``filters`` names plugins in the order they run, ``scores`` maps plugins to weights; None stands for all plugins of
-    ``scheduler.registry`` in their order and with their weights. ``added_affinity`` binds every pod as if it were
-    its own. ``ignored_resources`` are left out of the fit. The last two fields follow the version, as those of
-    the same names in ControlPlane.
+    ``filters`` lists plugins in execution order and ``scores`` maps plugins to weights. None means every plugin in
+    ``scheduler.registry``, with its order and weights. ``added_affinity`` applies to every pod, and
+    ``ignored_resources`` are excluded from the fit check. The last two fields depend on the version and are copied from
+    ControlPlane.
     """
 
     scheduler_name: str = "default-scheduler"
-    other_names: tuple[str, ...] = ()  # of the other profiles of its configuration
+    other_names: tuple[str, ...] = ()  # the other profiles in the same configuration
     filters: tuple[str, ...] | None = None
     scores: Mapping[str, int] | None = None
     scheduling_gates: bool = True
@@ -55,7 +55,7 @@ class Profile:
     scores_change_of_balance: bool = False
 
     def of(self, control_plane: ControlPlane) -> "Profile":
-        """This profile in the scheduler of *control_plane*."""
+        """Return this profile with the version-dependent settings of *control_plane*."""
         return replace(
             self,
             storage_capacity_scoring=control_plane.storage_capacity_scoring,

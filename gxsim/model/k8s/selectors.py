@@ -1,4 +1,4 @@
-"""Label and node selectors, matched as the API machinery matches them."""
+"""Label and node selectors, with the matching rules of the Kubernetes API."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -8,14 +8,14 @@ LABEL_OPERATORS = ("In", "NotIn", "Exists", "DoesNotExist")
 
 @dataclass(frozen=True, slots=True)
 class Requirement:
-    """One expression; *operator* is In, NotIn, Exists, DoesNotExist, Gt or Lt (the last two on nodes only)."""
+    """One expression. ``operator`` is In, NotIn, Exists, DoesNotExist or, for nodes only, Gt or Lt."""
 
     key: str
     operator: str
     values: tuple[str, ...] = ()
 
     def matches(self, labels: Mapping[str, str]) -> bool:
-        """Whether *labels* meet the expression; NotIn holds for a missing key."""
+        """Return True if *labels* satisfy the expression. A missing key satisfies NotIn."""
         value = labels.get(self.key)
         match self.operator:
             case "In":
@@ -30,7 +30,7 @@ class Requirement:
 
 
 def _compares(operator: str, value: str, values: tuple[str, ...]) -> bool:
-    """Gt and Lt on integers; anything that is no integer does not match."""
+    """Evaluate Gt or Lt on integers. Any other value does not match."""
     try:
         left, right = int(value), int(values[0])
     except (ValueError, IndexError):
@@ -53,7 +53,7 @@ class LabelSelector:
 
 @dataclass(frozen=True, slots=True)
 class NodeSelectorTerm:
-    """Expressions on labels and on fields (``metadata.name``) that must all hold; an empty term matches nothing."""
+    """Label and field (``metadata.name``) expressions that must all match. An empty term matches nothing."""
 
     expressions: tuple[Requirement, ...] = ()
     fields: tuple[Requirement, ...] = ()
@@ -68,7 +68,7 @@ class NodeSelectorTerm:
 
 @dataclass(frozen=True, slots=True)
 class NodeSelector:
-    """Terms of which one must hold; no terms match nothing."""
+    """Terms of which at least one must match. An empty selector matches nothing."""
 
     terms: tuple[NodeSelectorTerm, ...] = ()
 

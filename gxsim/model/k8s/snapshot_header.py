@@ -1,7 +1,7 @@
-"""Where a snapshot comes from: what ``gxsim snapshot`` writes about itself into its file.
+"""The header in which ``gxsim snapshot`` records where and how a snapshot was taken.
 
-The file is a List as ``kubectl get -o json`` prints it, so that other tools read it, too. What is below stands under
-``metadata.gxsim`` of the list.
+A snapshot is a List, as from ``kubectl get -o json``, so that other tools can read it. The header is under
+``metadata.gxsim``.
 """
 
 from collections.abc import Mapping
@@ -10,21 +10,21 @@ from dataclasses import dataclass, field
 from gxsim.util.file_formats import SNAPSHOT_FORMAT
 
 FIELD = "gxsim"
-CLUSTER_NAMESPACE = "kube-system"  # as old as the cluster: its uid stands for it
-WITH_SECURITY_CONTEXTS = 2  # the format since which an anonymised file keeps what Pod Security judges
+CLUSTER_NAMESPACE = "kube-system"  # as old as the cluster, so its uid identifies the cluster
+WITH_SECURITY_CONTEXTS = 2  # the first format in which anonymised files keep the fields that Pod Security checks
 # Values of ``notListed``. They are stored in files, so they must not be reworded.
 FORBIDDEN = "the user may not list them"
 LIST_FAILED = "listing them failed"
-UNKNOWN_KIND = "the server does not know them"  # so that the cluster has none
+UNKNOWN_KIND = "the server does not know them"  # so the cluster has none
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Origin:
-    """Of a snapshot: ``time`` (RFC 3339, UTC), ``context`` of kubectl, and ``cluster``, the uid of kube-system.
+    """A snapshot's ``time`` (RFC 3339, UTC), kubectl ``context``, and ``cluster``, which is the uid of kube-system.
 
-    ``namespace`` is empty for all namespaces. ``kinds`` were listed, those without any object included; ``not_listed``
-    says for each other kind why it is missing. Texts are empty where nothing tells them. ``format`` counts up when
-    gxsim begins to write what its readers must not take as absent from earlier files.
+    Unknown values are empty, and an empty ``namespace`` means all. ``kinds`` were listed, even if they had no objects.
+    ``not_listed`` has the reason for each other kind. ``format`` increases when gxsim starts writing something whose
+    absence from older files must not be misread.
     """
 
     time: str = ""

@@ -1,6 +1,6 @@
-"""Ports of Services that lead to a number which the pods do not declare.
+"""Find Service ports whose target port the pods do not declare.
 
-A process may listen on a port that its container does not declare, so that this is never more than a warning.
+A process can listen on an undeclared port, so this is only ever a warning.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -10,12 +10,12 @@ from gxsim.model.k8s.cluster import Service, ServicePort
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.units import listed
 
-TCP = "TCP"  # the default of a port, and what all probes use
+TCP = "TCP"  # the default protocol, and that of all probes
 PROBES = ("startupProbe", "readinessProbe", "livenessProbe")
 
 
 class UndeclaredPort(NamedTuple):
-    """The *port* at *position* among those of a Service, and the ports that its pods have *declared* instead."""
+    """The Service ``port`` at index ``position``, and the ports that its pods have ``declared`` instead."""
 
     position: int
     port: ServicePort
@@ -23,43 +23,45 @@ class UndeclaredPort(NamedTuple):
 
     @property
     def what(self) -> str:
-        """What is wrong, to follow the name of the Service."""
+        """The problem, worded to follow the Service's name."""
         declared = listed(self.declared, 4)
         return f"targets port {port_text(self.port.target_port, self.port.protocol)}, but its pods declare {declared}"
 
 
 def port_text(number: int | str, protocol: str) -> str:
-    """``8080``, or ``8080/UDP`` where the protocol is not the default."""
+    """Format a port as ``8080``, or as ``8080/UDP`` if the protocol is not TCP."""
     return str(number) if protocol == TCP else f"{number}/{protocol}"
 
 
 def declares(template: PodTemplate, port: ServicePort) -> bool:
-    """Whether a container of *template* has the target of *port*, by number or name, with its protocol."""
-    ports = (own for container in _containers(template) for own in container.get("ports") or ())
-    alike = (own for own in ports if port.target_port in (own.get("containerPort"), own.get("name")))
-    return any((own.get("protocol") or TCP) == port.protocol for own in alike)
+    """Return True if a container of *template* declares the target of *port*, by number or name, with its protocol."""
+    ports = (entry for container in _containers(template) for entry in container.get("ports") or ())
+    matching = (entry for entry in ports if port.target_port in (entry.get("containerPort"), entry.get("name")))
+    return any((entry.get("protocol") or TCP) == port.protocol for entry in matching)
 
 
 def undeclared_ports(service: Service, templates: Sequence[PodTemplate]) -> Iterator[UndeclaredPort]:
-    """The ports of *service* whose number and protocol none of the *templates* that it selects declares or probes.
+    """Yield the numeric target ports of *service* that none of its selected *templates* declares or probes.
 
-    There are none where a container that may serve declares no port at all, nor for a headless Service, whose callers
-    connect to the pods themselves.
+    Nothing is yielded if a serving container declares no ports at all, or for a headless Service, whose clients connect
+    to the pods directly.
     """
     if service.headless or service.type == "ExternalName" or not templates or not all(map(_declares_ports, templates)):
         return
     containers = [container for template in templates for container in _containers(template)]
     ports = (port for container in containers for port in container.get("ports") or ())
     declared = {(port.get("containerPort"), port.get("protocol") or TCP) for port in ports}
-    numbered = sorted(one for one in declared if isinstance(one[0], int))
+    numbered = sorted(entry for entry in declared if isinstance(entry[0], int))
     for position, port in enumerate(service.ports):
         number = port.target_port
         if not isinstance(number, int) or (number, port.protocol) in declared:
             continue
         if port.protocol != TCP:
-            yield UndeclaredPort(position, port, tuple(f"{own}/{protocol}" for own, protocol in numbered))
-        elif not any(_probes(one, number) for one in containers):
-            yield UndeclaredPort(position, port, tuple(port_text(*one) for one in numbered))
+            yield UndeclaredPort(
+                position, port, tuple(f"{declared_number}/{protocol}" for declared_number, protocol in numbered)
+            )
+        elif not any(_probes(container, number) for container in containers):
+            yield UndeclaredPort(position, port, tuple(port_text(*entry) for entry in numbered))
 
 
 def _containers(template: PodTemplate) -> list[Mapping[str, Any]]:
@@ -68,9 +70,11 @@ def _containers(template: PodTemplate) -> list[Mapping[str, Any]]:
 
 
 def _declares_ports(template: PodTemplate) -> bool:
-    """Whether each container has a port, but for those that only watch the others."""
+    """Return True if every container declares a port, except for sidecars that only observe."""
     with_ports = {container.get("name") for container in _containers(template) if container.get("ports")}
-    return bool(with_ports) and all(one.name in with_ports or one.is_observer for one in template.containers)
+    return bool(with_ports) and all(
+        container.name in with_ports or container.is_observer for container in template.containers
+    )
 
 
 def _probes(container: Mapping[str, Any], number: int) -> bool:

@@ -1,4 +1,9 @@
-"""What makes and mounts PersistentVolumes: which nodes reach a new volume, and whether it is attached to one first."""
+"""Known CSI drivers, provisioners and in-cluster storage systems such as Longhorn.
+
+They determine which nodes can reach a new volume, and whether it must be attached first. An unknown CSI driver is
+assumed to attach its volumes, which is the API's default. An unknown disk is assumed to be zonal, as in most clusters:
+underestimating an outage is the worse error.
+"""
 
 import re
 from collections.abc import Collection, Mapping
@@ -8,25 +13,60 @@ from typing import NamedTuple
 from gxsim.model.k8s.cluster import Claim, Cluster, CSIDriver, StorageClass, Volume
 from gxsim.model.k8s.node import HOSTNAME
 
+
+class StorageSystem(NamedTuple):
+    """A storage system. ``copies`` are the parameters that set a volume's replica count.
+
+    ``pods`` is the name prefix of the pods that run next to its disks. ``elsewhere`` means that the system may run
+    outside the cluster, which is assumed if there are no such pods.
+    """
+
+    name: str
+    copies: tuple[str, ...] = ()
+    pods: str = ""
+    elsewhere: bool = False
+
+
+OSD = "rook-ceph-osd-"  # rook pkg/operator/ceph/cluster/osd/osd.go: osdAppNameFmt
+LINSTOR = tuple(
+    f"{prefix}{key}" for prefix in ("linstor.csi.linbit.com/", "") for key in ("placementCount", "autoPlace")
+)
+# Keyed by the suffix of the driver name, because Rook prefixes its namespace.
+SYSTEMS: Mapping[str, StorageSystem] = {
+    "driver.longhorn.io": StorageSystem("Longhorn", ("numberOfReplicas",), "instance-manager-"),
+    "io.openebs.csi-mayastor": StorageSystem("OpenEBS", ("repl",)),
+    "cstor.csi.openebs.io": StorageSystem("OpenEBS", ("replicaCount",)),
+    "jiva.csi.openebs.io": StorageSystem("OpenEBS"),
+    "linstor.csi.linbit.com": StorageSystem("LINSTOR", LINSTOR),
+    "pxd.portworx.com": StorageSystem("Portworx", ("repl",)),
+    "rbd.csi.ceph.com": StorageSystem("Ceph", pods=OSD, elsewhere=True),
+    "cephfs.csi.ceph.com": StorageSystem("Ceph", pods=OSD, elsewhere=True),
+}
+
+
+def storage_system(volume: Volume) -> StorageSystem | None:
+    """Return the system that replicates *volume* on the cluster's own disks, or None."""
+    return next((system for end, system in SYSTEMS.items() if volume.csi_driver.endswith(end)), None)
+
+
 REGION, ZONE = "topology.kubernetes.io/region", "topology.kubernetes.io/zone"
 
 
 class Driver(NamedTuple):
-    """``topology`` is the node label whose value a new volume keeps to, empty for none.
+    """A driver. ``topology`` is the node label that confines a new volume, or "" if there is none.
 
-    ``attaches`` says whether a volume is attached to a node before a pod can mount it: ``attachRequired`` of the
-    CSIDriver object that the driver is installed with.
+    ``attaches`` is the ``attachRequired`` value that the driver is installed with.
     """
 
     topology: str
     attaches: bool
 
 
-LOCAL_PATH = "rancher.io/local-path"  # stands for all that make a volume on the node of its pod
-HAND_MADE = "kubernetes.io/no-provisioner"  # of classes whose volumes an administrator makes
-UNKNOWN_DISKS = "a zonal disk provisioner"  # assumed where nothing tells of a class
+LOCAL_PATH = "rancher.io/local-path"  # represents every provisioner of node-local volumes
+HAND_MADE = "kubernetes.io/no-provisioner"  # for statically provisioned volumes
+UNKNOWN_DISKS = "a zonal disk provisioner"  # assumed if nothing is known about a class
 
-# By the end of the name: Rook and others put their namespace before it.
+# Keyed by name suffix, because Rook and others prefix their namespace.
 DRIVERS: Mapping[str, Driver] = {
     LOCAL_PATH: Driver(HOSTNAME, attaches=False),
     UNKNOWN_DISKS: Driver(ZONE, attaches=True),
@@ -66,7 +106,7 @@ DRIVERS: Mapping[str, Driver] = {
     "zfs.csi.openebs.io": Driver(HOSTNAME, attaches=False),
 }
 
-# StorageClasses by the names that distributions and drivers install them with, and their provisioners.
+# The provisioners of the StorageClasses that distributions and drivers install, by class name.
 CLASSES: Mapping[str, str] = {
     "do-block-storage": "dobs.csi.digitalocean.com",  # DigitalOcean
     "gp2": "ebs.csi.aws.com",  # EKS
@@ -82,11 +122,11 @@ CLASSES: Mapping[str, str] = {
     "standard-rwo": "pd.csi.storage.gke.io",  # GKE
 }
 
-# Drivers that attach a disk to several nodes in volumeMode Block at most, by their documentation of multi-attach.
+# Drivers that support multi-attach only in volumeMode Block, according to their documentation.
 BLOCK_DISKS = frozenset({"disk.csi.azure.com", "ebs.csi.aws.com", "pd.csi.storage.gke.io"})
 
-# Sources of a PersistentVolume other than ``csi`` that the attach/detach controller attaches: those that are migrated
-# to CSI drivers, and ProbeAttachableVolumePlugins (cmd/kube-controller-manager/app/plugins.go).
+# Non-CSI volume sources that the attach/detach controller attaches: those migrated to CSI drivers, and
+# ProbeAttachableVolumePlugins (cmd/kube-controller-manager/app/plugins.go).
 ATTACHED_SOURCES = frozenset(
     "awsElasticBlockStore azureDisk cinder fc gcePersistentDisk iscsi rbd vsphereVolume".split()
 )
@@ -94,20 +134,24 @@ ATTACHED_SOURCES = frozenset(
 
 @lru_cache(maxsize=256)
 def known_driver(name: str) -> Driver | None:
-    """What is known of a CSI driver or provisioner without its CSIDriver object."""
+    """Return the built-in facts about the CSI driver or provisioner *name*, or None if it is unknown."""
     return next((driver for end, driver in DRIVERS.items() if name.endswith(end)), None)
 
 
 def why_not_provisioned(claim: Claim, storage_class: StorageClass, cluster: Cluster) -> str:
-    """The words with which the provisioner of *storage_class* refuses *claim*; empty where it makes a volume.
+    """Return the provisioner's error for *claim*, or "" if it creates a volume.
 
-    Sources: prepareProvision in external-provisioner pkg/controller/controller.go, provisionFor in
-    local-path-provisioner provisioner.go. A shared volume of the class in *cluster* shows that it is set up for those.
+    An existing shared volume of the class shows that it supports sharing. Sources: prepareProvision in
+    external-provisioner pkg/controller/controller.go, provisionFor in local-path-provisioner provisioner.go.
     """
     if claim.selector is not None:
         return "claim Selector is not supported"
-    is_at_once = storage_class.provisioner == LOCAL_PATH and storage_class.binding_mode == "Immediate"
-    if is_at_once and not storage_class.assumed and all(v.storage_class != storage_class.name for v in cluster.volumes):
+    binds_immediately = storage_class.provisioner == LOCAL_PATH and storage_class.binding_mode == "Immediate"
+    if (
+        binds_immediately
+        and not storage_class.assumed
+        and all(v.storage_class != storage_class.name for v in cluster.volumes)
+    ):
         return "no node was specified; use WaitForFirstConsumer or set sharedFileSystemPath"
     is_guessed = storage_class.assumed and storage_class.name != "local-path"
     if is_exclusive(claim) or is_guessed or claim.volume_mode != "Filesystem":
@@ -121,10 +165,10 @@ def why_not_provisioned(claim: Claim, storage_class: StorageClass, cluster: Clus
 
 
 def is_csi(provisioner: str, cluster: Cluster) -> bool:
-    """Whether a provisioner is a CSI driver: *cluster* has it as one, or its name could be that of one.
+    """Return True if *cluster* lists *provisioner* as a CSI driver, or its name could be that of one.
 
-    The name of a CSI driver is a DNS subdomain (ValidateCSIDriverName in kubernetes pkg/apis/core/validation); those of
-    other provisioners have a slash by convention.
+    A CSI driver's name is a DNS subdomain (ValidateCSIDriverName in kubernetes pkg/apis/core/validation). Other
+    provisioners have a slash by convention.
     """
     if any(driver.name == provisioner for driver in cluster.csi_drivers):
         return True
@@ -135,32 +179,32 @@ def is_csi(provisioner: str, cluster: Cluster) -> bool:
 
 
 def is_exclusive(volume: Volume | Claim) -> bool:
-    """Whether one node at a time has a volume, or a claim's: not IsMultiAttachAllowed (pkg/volume/util/util.go)."""
+    """Return True if only one node at a time can use the PV or PVC (not IsMultiAttachAllowed in pkg/volume/util)."""
     return bool(volume.access_modes) and not {"ReadWriteMany", "ReadOnlyMany"} & set(volume.access_modes)
 
 
 def is_taken_to_attach(volume: Volume, declared: Collection[CSIDriver]) -> bool:
-    """Whether it is only assumed that a volume for one node is attached: neither *declared* nor known is its driver."""
+    """Return True for a single-node volume whose driver is neither *declared* nor known, so attaching is a guess."""
     name = volume.csi_driver
     unknown = bool(name) and name not in {driver.name for driver in declared} and known_driver(name) is None
     return unknown and is_exclusive(volume)
 
 
 def is_attached_first(volume: Volume, provisioner: str, declared: Collection[CSIDriver]) -> bool:
-    """Whether a volume has to be attached to a node before pods there can mount it.
+    """Return True if *volume* must be attached to a node before pods there can mount it.
 
-    *provisioner* is that of its class, which tells of volumes without a source: those that gxsim made. *declared* are
-    the CSIDriver objects of the cluster; without one a CSI driver attaches (csiPlugin.skipAttach).
+    *provisioner* is that of its class, and decides for volumes that gxsim created. *declared* are the cluster's
+    CSIDriver objects. A CSI driver without one attaches (csiPlugin.skipAttach).
     """
-    if volume.spec and not volume.csi_driver:  # it names another source itself, such as nfs or hostPath
+    if volume.spec and not volume.csi_driver:  # a non-CSI source, such as nfs or hostPath
         return bool(ATTACHED_SOURCES & volume.spec.keys())
     return attaches(volume.csi_driver or provisioner, declared, otherwise=bool(volume.csi_driver))
 
 
 def attaches(name: str, declared: Collection[CSIDriver], *, otherwise: bool) -> bool:
-    """Whether the driver or provisioner *name* attaches its volumes; *otherwise* if neither *declared* nor known."""
-    stated = next((driver.attach_required for driver in declared if driver.name == name), None)
-    if stated is not None:
-        return stated
+    """Return True if the driver or provisioner *name* attaches volumes, or *otherwise* if that is unknown."""
+    configured = next((driver.attach_required for driver in declared if driver.name == name), None)
+    if configured is not None:
+        return configured
     known = known_driver(name)
     return known.attaches if known else otherwise

@@ -1,7 +1,7 @@
-"""The words of the tables of ``gxsim alerts``: the verdicts on a rule, and the causes of its silence."""
+"""Cell values in the tables of ``gxsim alerts``: the verdicts on a rule, and the reasons why it does not fire."""
 
 VERDICTS = FIRES, WITHOUT_NEED, NEVER, UNKNOWN, ALWAYS = "fires", "without need", "never", "unknown", "always"
-# From the cause that is nearest to firing to the farthest
+# Ordered from closest to firing to farthest.
 CAUSES = ERROR, PENDING, FOR_TOO_LONG, VALUE, SERIES_ENDS, NO_MATCH, NO_SERIES, API_AWAY, PROMETHEUS_AWAY, FIRING = (
     "error",
     "still pending",
@@ -14,5 +14,5 @@ CAUSES = ERROR, PENDING, FOR_TOO_LONG, VALUE, SERIES_ENDS, NO_MATCH, NO_SERIES, 
     "Prometheus away",
     "fires already",
 )
-# A rule that is silent for one of these misses the failure; with another cause it sees that all is well
+# A rule that stays silent for one of these reasons misses the failure. With any other, it sees nothing wrong.
 MISSES = (ERROR, PENDING, FOR_TOO_LONG, SERIES_ENDS, API_AWAY, PROMETHEUS_AWAY)

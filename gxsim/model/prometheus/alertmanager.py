@@ -12,15 +12,15 @@ Ranges = tuple[tuple[int, int], ...]
 
 
 def all_match(matchers: Iterable[Matcher], labels: Mapping[str, str]) -> bool:
-    """Whether an alert with *labels* satisfies each of *matchers*."""
+    """Return True if an alert with *labels* satisfies all *matchers*."""
     return all(matcher.matches(labels.get(matcher.name, "")) for matcher in matchers)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Route:
-    """A node of the routing tree, with all that it inherits; *group_by* is None for ``...``, which means every label.
+    """A node of the routing tree, with inherited settings filled in. ``group_by`` None means ``...``, all labels.
 
-    The defaults are DefaultRouteOpts of Alertmanager's dispatch/route.go.
+    The defaults are DefaultRouteOpts in Alertmanager's dispatch/route.go.
     """
 
     receiver: str
@@ -35,7 +35,7 @@ class Route:
     routes: tuple[Route, ...] = ()
 
     def paths(self, labels: Mapping[str, str]) -> list[tuple[Route, ...]]:
-        """The routes from this one down to each that notifies of an alert with *labels*: the deepest that match."""
+        """Return the chain of routes from this one to each deepest route that matches an alert with *labels*."""
         if not all_match(self.matchers, labels):
             return []
         below: list[tuple[Route, ...]] = []
@@ -47,7 +47,7 @@ class Route:
         return [(self, *path) for path in below or [()]]
 
     def walk(self) -> Iterator[Route]:
-        """This route and all below it."""
+        """Yield this route and all of its descendants."""
         yield self
         for child in self.routes:
             yield from child.walk()
@@ -55,10 +55,10 @@ class Route:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Integration:
-    """One way to notify a receiver; *kind* is ``slack`` for one of ``slack_configs``.
+    """One notification channel of a receiver. ``kind`` is ``slack`` for an entry of ``slack_configs``.
 
-    Addresses are often secret. All that is kept of one are *host* and *port*, and only where the host has a form that
-    can lead into the cluster: an IP address, ``name``, ``name.namespace``, or a name below ``svc``.
+    Addresses are often secret, so only ``host`` and ``port`` are kept, and only if the host may be in the cluster: an
+    IP address, ``name``, ``name.namespace``, or a name under ``svc``.
     """
 
     kind: str
@@ -69,7 +69,7 @@ class Integration:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InhibitRule:
-    """An alert that matches *source* mutes those that match *target* and have its values of the labels *equal*."""
+    """An alert that matches ``source`` mutes those that match ``target`` and share its ``equal`` labels."""
 
     source: tuple[Matcher, ...] = ()
     target: tuple[Matcher, ...] = ()
@@ -78,10 +78,10 @@ class InhibitRule:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TimeInterval:
-    """The times that lie in one range of each field, on the clock of *location*; a field that is None allows all.
+    """The times that fall in a range of every field, in the time zone ``location``. None matches any value.
 
-    *minutes* count from midnight and leave out their end; all other ranges include it. Sunday is the weekday 0, and -1
-    the last day of a month.
+    ``minutes`` count from midnight and exclude their end. All other ranges are inclusive. Weekday 0 is Sunday, and day
+    -1 is the last of the month.
     """
 
     minutes: Ranges | None = None
@@ -94,10 +94,10 @@ class TimeInterval:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Routing:
-    """Routes, receivers, inhibition rules and time intervals; *source* is the ``file:line`` of the configuration.
+    """An Alertmanager configuration, located at ``source``.
 
-    *receivers* has the integrations of each by its name; one without any notifies no one. *notes* name what the
-    configuration has that is without effect. One that *lacks_root* has only the routes of AlertmanagerConfigs.
+    ``receivers`` maps each name to its integrations, and one without any notifies nobody. ``notes`` lists settings
+    without effect. ``lacks_root`` means that only the routes of AlertmanagerConfigs are known.
     """
 
     route: Route

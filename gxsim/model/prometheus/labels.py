@@ -1,4 +1,4 @@
-"""Labels of series and alerts, and the matchers of Prometheus and Alertmanager that select by them."""
+"""Labels of series and alerts, and the label matchers of Prometheus and Alertmanager."""
 
 import re
 from collections.abc import Mapping
@@ -8,38 +8,38 @@ from gxsim.util.re2 import compiled
 
 NAME = "__name__"
 Labels = tuple[tuple[str, str], ...]  # sorted by name, without empty values
-ESCAPES = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})  # within the quotes of a value
+ESCAPES = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})  # for quoted label values
 
 
 def labels_of(mapping: Mapping[str, str]) -> Labels:
-    """*mapping* as Labels; a label with an empty value is no label."""
-    return tuple(sorted(item for item in mapping.items() if item[1]))
+    """Convert *mapping* to sorted Labels. Labels with empty values are dropped."""
+    return tuple(sorted(pair for pair in mapping.items() if pair[1]))
 
 
 def labels_text(labels: Labels) -> str:
-    """``up{job="cart"}``, as Prometheus writes a series."""
+    """Format *labels* as Prometheus does, such as ``up{job="cart"}``."""
     pairs = ", ".join(f'{name}="{value.translate(ESCAPES)}"' for name, value in labels if name != NAME)
     name = dict(labels).get(NAME, "")
     return f"{name}{{{pairs}}}" if pairs or not name else name
 
 
 def pattern_of(expression: str, *, dot_matches_newline: bool = True) -> re.Pattern[str]:
-    """The regular expression of Go's RE2 *expression*, for ``fullmatch``; raises re.error.
+    """Compile the RE2 *expression*, usually for ``fullmatch``. Raises re.error.
 
-    ``.`` matches a newline in Prometheus 3, and not in Prometheus 2.
+    ``.`` matches a newline in Prometheus 3 but not in Prometheus 2.
     """
     return compiled(expression, dot_matches_newline)
 
 
 class Matcher(NamedTuple):
-    """``job=~"cart|web"``; *operator* is one of ``=``, ``!=``, ``=~`` and ``!~``."""
+    """A label matcher such as ``job=~"cart|web"``. ``operator`` is ``=``, ``!=``, ``=~`` or ``!~``."""
 
     name: str
     operator: str
     value: str
 
     def matches(self, value: str, *, dot_matches_newline: bool = True) -> bool:
-        """Whether a label with *value* matches; one that is absent has the empty value."""
+        """Return True if the label *value* matches. Pass "" for an absent label."""
         pattern = compiled(self.value, dot_matches_newline) if "~" in self.operator else None
         is_equal = bool(pattern.fullmatch(value)) if pattern else value == self.value
         return is_equal != self.operator.startswith("!")

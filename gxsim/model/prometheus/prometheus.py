@@ -1,7 +1,8 @@
-"""A Prometheus of the input: what it scrapes, its rules, and where it sends alerts.
+"""A Prometheus server: its scrape jobs, its alerting and recording rules, and its Alertmanagers.
 
-Names and defaults are those of https://prometheus.io/docs/prometheus/latest/configuration/configuration/. Objects of
-the Prometheus operator are held as the configuration that it writes for them.
+Names and defaults follow the pages configuration/ and recording_rules/ under
+https://prometheus.io/docs/prometheus/latest/configuration/. Prometheus Operator objects are represented by the
+configuration that the operator generates from them.
 """
 
 from collections.abc import Mapping
@@ -10,8 +11,38 @@ from typing import NamedTuple
 
 from gxsim.model.base.notes import Note
 from gxsim.model.k8s.selectors import LabelSelector
-from gxsim.model.prometheus.alert_rules import RuleGroup
 from gxsim.model.prometheus.alertmanager import Routing
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Rule:
+    """An alerting or recording rule. ``name`` is the alert or recorded series, and ``source`` its ``file:line``."""
+
+    name: str
+    expr: str
+    is_alert: bool = True
+    for_s: float = 0.0
+    keep_firing_for_s: float = 0.0
+    labels: Mapping[str, str] = field(default_factory=dict)
+    annotations: Mapping[str, str] = field(default_factory=dict)
+    source: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class RuleGroup:
+    """Rules that are evaluated in order every ``interval_s``, or at the global interval if that is None.
+
+    ``namespace`` is that of the containing object, or "" for a file.
+    """
+
+    name: str
+    rules: tuple[Rule, ...]
+    interval_s: float | None = None
+    query_offset_s: float = 0.0
+    limit: int = 0
+    namespace: str = ""
+    source: str = ""
+
 
 KUBELET, API_SERVER, ETCD = "kubelet", "kube-apiserver", "etcd"
 SCHEDULER, CONTROLLER_MANAGER, KUBE_PROXY = "kube-scheduler", "kube-controller-manager", "kube-proxy"
@@ -29,7 +60,7 @@ class WorkloadName(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Relabeling:
-    """One of ``relabel_configs``; *action* is in lower case."""
+    """An entry of ``relabel_configs``. ``action`` is in lower case."""
 
     action: str = "replace"
     source_labels: tuple[str, ...] = ()
@@ -42,13 +73,14 @@ class Relabeling:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Discovery:
-    """One of ``static_configs`` (role ``static``) or of ``kubernetes_sd_configs``; no *namespaces* means all.
+    """An entry of ``static_configs`` (role ``static``) or ``kubernetes_sd_configs``. Empty ``namespaces`` means all.
 
-    The role ``process`` is gxsim's own, for a *process* such as the kubelet whose pods or endpoints the input lacks.
-    Its targets are where that process runs, with ``__address__``, ``__meta_kubernetes_node_name`` and *labels*;
-    with *targets* they are pods of these names, which always run. *with_node* is ``attach_metadata.node``.
-    Pods that are discovered *as_endpoints* are dropped once they terminate, as the Endpoints of a Service drop them.
-    It lists only the targets that its *selectors* keep.
+    The role ``process`` is gxsim's own, for a ``process`` such as the kubelet whose pods or endpoints the input lacks.
+    Its targets are the nodes that run it, with ``__address__``, ``__meta_kubernetes_node_name`` and ``labels``. With
+    ``targets``, they are always-running pods with those names.
+
+    ``with_node`` is ``attach_metadata.node``. Pods discovered ``as_endpoints`` are dropped once they terminate, as in a
+    Service's Endpoints. Only targets that ``selectors`` keep are listed.
     """
 
     role: str
@@ -63,10 +95,10 @@ class Discovery:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class ScrapeConfig:
-    """One of ``scrape_configs``, or of ``alerting.alertmanagers``; a *sample_limit* of 0 is none.
+    """An entry of ``scrape_configs`` or ``alerting.alertmanagers``. A ``sample_limit`` of 0 means no limit.
 
-    *unfollowed* names a setting by which it has other targets than gxsim finds. *path_prefix*, *api_version* and
-    *alert_relabelings* are those of an entry of ``alerting.alertmanagers``.
+    ``unsupported_setting`` names a setting that gives it other targets than gxsim finds. ``path_prefix``,
+    ``api_version`` and ``alert_relabelings`` apply only to Alertmanager entries.
     """
 
     job_name: str
@@ -91,12 +123,22 @@ class ScrapeConfig:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Alertmanager:
-    """*routing* is None where the input lacks the configuration, *workload* where it lacks the pods: it always runs.
+    """An Alertmanager, as seen from one Prometheus.
 
-    *targets* is how its Prometheus finds it; None: by the pods of *workload*. *why_unreached* says why no alert ever
-    gets there, *why_refused* why it is found and takes none; it *may_be_reached* all the same where the input lacks
-    what decides that. *why_unrouted* says why it has no *routing* although the input has a configuration.
-    *alert_relabelings* apply after those of its Prometheus.
+    Attributes
+    ----------
+    routing
+        None if the configuration is missing or unusable. In the latter case, ``why_unrouted`` has the reason.
+    workload
+        None if the input lacks its pods. It is then assumed to be always up.
+    targets
+        How Prometheus discovers it. None means through the pods of ``workload``.
+    why_unreached, may_be_reached
+        Why no alert arrives, and whether one still might because the input lacks what decides it.
+    why_refused
+        Why it is discovered but accepts no alerts.
+    alert_relabelings
+        Applied after those of Prometheus.
     """
 
     routing: Routing | None
@@ -110,18 +152,30 @@ class Alertmanager:
 
     @property
     def why_without_alerts(self) -> str:
-        """Why it never gets an alert; empty where it can."""
+        """The reason why it never receives an alert, or "" if it can."""
         return self.why_unreached or self.why_refused
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Prometheus:
-    """*workload* is None where the input lacks the pods: it always runs and reaches everything then.
+    """A Prometheus server.
 
-    *version* is 2 or 3. It *keeps_data* if its samples are on a volume that outlives the pod. Without *alertmanagers*
-    its alerts are sent nowhere. *outage_tolerance_s* and *grace_period_s* are its options ``--rules.alert.for-*``.
-    One that *is_scaled_to_zero* never runs. It *has_all_jobs* unless some are assumed; *service_jobs* are the values
-    of the label ``job`` that its ServiceMonitors take from Services.
+    Attributes
+    ----------
+    version
+        The major version, 2 or 3.
+    workload
+        None if the input lacks its pods. It is then assumed to be always up and to reach every target.
+    keeps_data
+        True if its samples are on a volume that outlives the pod.
+    outage_tolerance_s, grace_period_s
+        The ``--rules.alert.for-*`` flags.
+    has_all_jobs
+        False if some scrape jobs are assumed.
+    service_jobs
+        The ``job`` label values that its ServiceMonitors take from Services.
+    alertmanagers
+        Empty if its alerts are sent nowhere.
     """
 
     name: str = "prometheus"
@@ -144,7 +198,7 @@ class Prometheus:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UnplacedPods:
-    """The *replicas* of a *process* that the operator runs for *subject*, and whose nodes the input does not give."""
+    """The ``replicas`` of a ``process`` that the operator runs for ``subject``, on unknown nodes."""
 
     subject: str
     process: str
@@ -153,7 +207,7 @@ class UnplacedPods:
 
 
 class IdleObject(NamedTuple):
-    """The object with the kind, namespace and name in *key* does nothing: the *effect*, its *reason* and line."""
+    """A monitoring object that does nothing, and why. ``key`` is its kind, namespace and name."""
 
     key: tuple[str, str, str]
     effect: str
@@ -162,7 +216,7 @@ class IdleObject(NamedTuple):
 
 
 class MonitorSelection(NamedTuple):
-    """What the monitor with *key* selects in *namespaces*, or without any in all; *ports* are those of a PodMonitor."""
+    """The selector of the monitor ``key``. Empty ``namespaces`` means all. ``ports`` are those of a PodMonitor."""
 
     key: tuple[str, str, str]
     selector: LabelSelector
@@ -172,11 +226,11 @@ class MonitorSelection(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitoringSetup:
-    """Each Prometheus of an input, and what is assumed, unknown or without effect in them.
+    """All Prometheus servers of an input, with notes on what is assumed, unknown or ignored.
 
-    ``overruled`` are the notes of the Case that call an object left out which is read here. ``exports`` has for each
-    file that would add what the input lacks the command that writes it. ``monitors`` are those that are read
-    and look for pods or Services; ``idle`` objects are not read, or name a port that is not there.
+    ``overruled`` are the Case's notes that list an object as left out although monitoring reads it. ``exports`` maps
+    each file that would complete the input to the command that writes it. ``monitors`` are the active monitors that
+    select pods or Services. ``idle`` objects are not selected, or name a missing port.
     """
 
     prometheuses: tuple[Prometheus, ...]

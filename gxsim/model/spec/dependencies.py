@@ -1,4 +1,4 @@
-"""What a workload needs, as a Model states it under ``needs:``."""
+"""Dependencies of workloads, as listed under ``needs`` in a Model."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -9,14 +9,14 @@ ANSWER, DEGRADES, ASYNCHRONOUS = "answer", "degrades", "asynchronous"
 START, READY, ALIVE = "start", "ready", "alive"
 TELEMETRY, NO_NEED = "telemetry", "none"
 KINDS = (ANSWER, START, DEGRADES, ASYNCHRONOUS, READY, ALIVE, TELEMETRY, NO_NEED)
-NOTHING = "nothing"  # what a workload needs beside its entries
+NOTHING = "nothing"  # declares that a workload has no other dependencies
 INFERRED = "inferred"
-PROJECTION = "Projection"  # what the projector of a ledger has saved
+PROJECTION = "Projection"  # the data that a ledger's projector has stored
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Need:
-    """One dependency of a workload; `docs/dependencies.md` says what follows from each kind."""
+    """One dependency of a workload. Its `kind` determines what happens while the dependency is down."""
 
     workload: str = spec(doc="Dependent workload, as Kind/name or namespace/Kind/name", name="from")
     to: str = spec(
@@ -52,12 +52,12 @@ class Need:
 
     @property
     def without_effect(self) -> Mapping[str, str]:
-        """The fields that change no answer in this entry, and why."""
+        """The fields that have no effect in this entry, with the reason for each."""
         return {} if self.group else {"enough": "only applies within a group"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LocatedNeed(Need):
-    """The same with its place ``at`` in a file, as needs may come from several."""
+    """A dependency with its location ``at``, because dependencies may come from several files."""
 
     at: str = ""

@@ -1,4 +1,4 @@
-"""What a scenario expects of its run, as one comparison: ``unavailable(backend-mainnet/*) < 90s``."""
+"""The expectations of a Scenario, each one comparison such as ``unavailable(backend-mainnet/*) < 90s``."""
 
 import math
 import operator
@@ -18,7 +18,7 @@ COMPARISONS = {
     "<": operator.lt,
     ">": operator.gt,
 }
-# name: (whether it takes a name or pattern in brackets, unit of its value, meaning)
+# metric: (whether it takes a name or pattern in parentheses, unit, description)
 MEASURES: dict[str, tuple[bool, str, str]] = {
     "quorum": (True, "word", "lost if the consensus group lost quorum at any time, otherwise kept"),
     "quorum_lost": (True, "duration", "total time that the consensus group had no quorum"),
@@ -130,9 +130,9 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     ),
 }
 OF_ALERTS = ("fires", "notified")
-OF_GROUPS = ("commit", "members")  # which read the table consensus_groups
+OF_GROUPS = ("commit", "members")  # read from the consensus_groups table
 OF_SCRAPES = "targets_down"
-NEVER = "never"  # the delay of what does not happen
+NEVER = "never"  # the delay of an event that does not happen
 WORDS = ("kept", "lost")
 EXAMPLES = {
     "duration": "a duration such as 90s",
@@ -145,10 +145,7 @@ _GRAMMAR = re.compile(r"^\s*(\w+)\s*(?:\(([^()]*)\))?\s*(==|!=|<=|>=|<|>)\s*(\S(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Expectation:
-    """*measure* of what matches *argument* (shell patterns), compared with *value* in the measure's unit.
-
-    *source* is the record that it is taken from, if the scenario names one.
-    """
+    """A condition that a run must meet: a metric of the objects that match a shell pattern, compared with a value."""
 
     text: str
     measure: str
@@ -159,7 +156,7 @@ class Expectation:
 
     @classmethod
     def parse(cls, text: str, measures: Mapping[str, tuple[bool, str, str]] = MEASURES) -> "Expectation":
-        """Read the notation; ValueError says what is wrong and what to write instead."""
+        """Parse a comparison such as ``pending == 0`` against the known *measures*. Raises ValueError."""
         match = _GRAMMAR.match(text)
         if not match:
             raise ValueError(f"expected a comparison such as 'pending == 0' or 'quorum(etcd) == kept', got {text!r}")
@@ -182,12 +179,13 @@ class Expectation:
         )
 
     def holds(self, observed: float | str) -> bool:
+        """Return True if the *observed* value, in the metric's unit, satisfies the comparison."""
         return bool(COMPARISONS[self.comparison](observed, self.value))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CitedExpectation:
-    """An entry of ``expect`` that names the record which it is taken from."""
+    """An entry of `expect` that cites the record which supports it."""
 
     that: str = spec(doc="Condition that must hold, such as 'pending == 0'")
     source: str = spec("", doc="Location and date of the record that supports the expectation")

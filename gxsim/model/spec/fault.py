@@ -1,4 +1,4 @@
-"""What goes wrong, at what, and when: Chaos Mesh's shape on a simulated clock."""
+"""Faults: what fails, where and when. The fields follow Chaos Mesh."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -12,23 +12,23 @@ MODES = ("one", "all", "fixed", "fixed-percent", "random-max-percent")
 
 
 class Effect(Enum):
-    """What a kind of fault does, as far as it matters to those who read a run."""
+    """The effect of a kind of fault, for code that reads a Timeline."""
 
     STOPS_NODES = auto()
-    CUTS_OFF = auto()  # nodes or pods from the others
+    CUTS_OFF = auto()  # isolates nodes or pods
     SLOWS_DOWN = auto()  # links, disks, processors or clocks
-    TAKES_SPACE = auto()  # memory or disk
+    TAKES_SPACE = auto()  # consumes memory or disk
     FAILS_PODS = auto()
     DELETES_PODS = auto()
     DRAINS_NODES = auto()
-    STOPS_COMPONENTS = auto()  # of the control plane, or kubelets
+    STOPS_COMPONENTS = auto()  # control plane components or kubelets
     STOPS_ETCD = auto()
     CHANGES_OBJECTS = auto()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Expression:
-    """One requirement on labels, as in a label selector."""
+    """A requirement on labels, as in a Kubernetes label selector."""
 
     key: str = spec(doc="Label key")
     operator: str = spec(doc="Comparison operator", choices=LABEL_OPERATORS)
@@ -37,7 +37,7 @@ class Expression:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FaultSelector:
-    """Which nodes or pods; everything given must hold. ``pods`` maps a namespace to pod names."""
+    """The nodes or pods that a fault targets. A target must match every field that is set."""
 
     namespaces: tuple[str, ...] = spec((), doc="Namespaces of the pods")
     label_selectors: Mapping[str, str] = spec(doc="Pod labels to match", factory=dict)
@@ -56,10 +56,10 @@ class FaultSelector:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fault:
-    """One thing that goes wrong, once or again and again.
+    """A fault to inject, once or repeatedly.
 
-    *When*: ``at`` and ``duration``; or ``at`` and every ``schedule``; or drawn from ``mtbf`` and ``mttr``; or a
-    ``trace`` of (begin, duration) in seconds. A ``duration`` of None lasts for ever, where the kind can last.
+    Set its timing with `at` and `duration`, add `schedule` to repeat it, use `mtbf` and `mttr` for random times, or
+    list the occurrences in `trace`. Without a duration, the fault is permanent.
     """
 
     name: str = spec("", doc="Name of the fault. Also seeds its random times and targets")
@@ -110,7 +110,7 @@ class Fault:
 
     @property
     def without_effect(self) -> Mapping[str, str]:
-        """The fields that change nothing beside the others that are given, and why."""
+        """The fields that other settings make irrelevant, with the reason for each."""
         reasons = {"value": f"mode {self.mode} takes no value"} if self.mode in ("one", "all") else {}
         if self.mttr_s is not None:
             reasons["duration_s"] = "mttr determines the duration"

@@ -1,4 +1,4 @@
-"""The way of a write after the request: what a channel consists of, how it is set, and what its stages cost."""
+"""The write pipeline of a Hyperledger Fabric channel: its components, settings and costs."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -15,7 +15,7 @@ SSD, CACHED = "ssd", "cached"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LedgerCosts:
-    """What each stage costs; the defaults are chosen, recorded or fitted to published values, as each ``doc`` says."""
+    """The processing cost of each stage. Each field says whether its default is assumed, measured or published."""
 
     outbox_batch: int = spec(100, doc="Rows fetched per outbox poll. The default is an assumption", ge=1)
     submitters: int = spec(
@@ -74,7 +74,7 @@ class LedgerCosts:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LedgerPatience:
-    """How long orderers, peers and clients wait for each other; the defaults are Fabric's own."""
+    """Timeouts and retry intervals of orderers, peers and clients. The defaults are Fabric's unless noted."""
 
     forward_timeout_s: float = spec(7.0, doc="Timeout for a follower forwarding to a failed leader (RPCTimeout)", gt=0)
     retry_s: float = spec(0.1, doc="Delay before a rejected submission is retried. The default is an assumption", gt=0)
@@ -86,8 +86,9 @@ class LedgerPatience:
         doc="Timeout for a peer dialling an unreachable orderer (connTimeout). A refused connection fails immediately",
         gt=0,
     )
-    # grpc-go sets TCP_USER_TIMEOUT to the keepalive time-out (internal/transport/http2_client.go), which Fabric has at
-    # 20 s (internal/pkg/comm/config.go): before the gateway's endorsementTimeout and broadcastTimeout of 30 s.
+    # grpc-go sets TCP_USER_TIMEOUT to the keepalive timeout (internal/transport/http2_client.go), which is 20 s in
+    # Fabric (internal/pkg/comm/config.go). It expires before the gateway's 30 s endorsementTimeout and
+    # broadcastTimeout.
     call_timeout_s: float = spec(
         20.0, doc="Timeout of proposals and submissions to an unreachable peer or orderer (TCP_USER_TIMEOUT)", ge=0
     )
@@ -117,9 +118,9 @@ class LedgerPatience:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ledger:
-    """The way of a write after the request: outbox, endorsement, ordering, commit, projection. One per channel.
+    """The write pipeline of one Hyperledger Fabric channel: outbox, endorsement, ordering, commit and projection.
 
-    A name left out stands for something outside the cluster, which is always there.
+    An omitted component is assumed to be outside the cluster and always available.
     """
 
     name: str = spec(doc="Name of the channel")
@@ -228,11 +229,11 @@ class Ledger:
 
     @property
     def endorsements(self) -> int:
-        """How many organisations must endorse."""
+        """The number of organisations that must endorse."""
         return {"ALL": len(self.endorsers), "MAJORITY": len(self.endorsers) // 2 + 1, "ANY": 1}[self.endorsement]
 
     @property
     def peers(self) -> Mapping[str, str]:
-        """Organisation by Service, of every peer that keeps the ledger; one that does not endorse has none."""
+        """The organisation of each peer, by Service. It is "" for an event peer that does not endorse."""
         endorsing = {peer: org for org, peers in self.endorsers.items() for peer in peers}
         return {**endorsing, self.event_peer: endorsing.get(self.event_peer, "")}

@@ -1,4 +1,4 @@
-"""What manifests cannot say: the file ``kind: Model``. Every entry carries ``source``: where the value comes from."""
+"""The Model document: facts that manifests lack. Each entry has a ``source`` for its values."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -17,15 +17,15 @@ from gxsim.model.spec.storage import Backup, Growth, HostGrowth, SampleStore, St
 from gxsim.model.spec.users import Dns, Edge, Population
 from gxsim.util.glob_patterns import Patterns
 
-ROLE = "node-role.kubernetes.io/"  # labels of nodes whose key says it all
-# of each protocol: --heartbeat-interval of etcd, pkg/etcd/etcd.go of K3s, TickInterval in configtx.yaml of Fabric
+ROLE = "node-role.kubernetes.io/"  # for these labels only the key matters
+# Sources: --heartbeat-interval in etcd, pkg/etcd/etcd.go in K3s, TickInterval in Fabric's configtx.yaml.
 HEARTBEATS_S = {"etcd": 0.1, "k3s": 0.5, "fabric": 0.5}
-LEAST_ETCD_TICKS = 5  # heartbeats in an election timeout: Validate in etcd server/embed/config.go
+LEAST_ETCD_TICKS = 5  # heartbeats per election timeout: Validate in etcd server/embed/config.go
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Region:
-    """Nodes whose region label has the region's name stand at one place on the globe."""
+    """The geographic location of the nodes whose region label has this name."""
 
     name: str = spec(doc="Value of the nodes' region label")
     place: str = spec("", doc="Name of the location", no_effect=FOR_READERS)
@@ -36,7 +36,7 @@ class Region:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Link:
-    """One-way delay between two regions, or within one when both names are equal."""
+    """The one-way delay between two regions, or within one region if both names are equal."""
 
     between: tuple[str, str] = spec(doc="Regions at the two ends", names="region")
     delay_s: float = spec(doc="One-way delay", ge=0)
@@ -45,7 +45,7 @@ class Link:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Network:
-    """Delays, one way, from the great-circle distance of two regions or from a listed link."""
+    """One-way network delays, from listed links or from the great-circle distance between regions."""
 
     region_label: str = spec("topology.kubernetes.io/region", doc="Node label that names the region")
     same_node_delay_s: float = spec(doc="One-way delay between pods on the same node", ge=0)
@@ -63,19 +63,19 @@ class Network:
 
 
 def usage_of(usage: Sequence[Usage], namespace: str, workload: str) -> Usage | None:
-    """The first entry of *usage* that means *workload*."""
-    meant = (entry for entry in usage if entry.namespace == namespace and fnmatchcase(workload, entry.workload))
-    return next(meant, None)
+    """Return the first entry of *usage* that matches the workload, or None."""
+    matching = (entry for entry in usage if entry.namespace == namespace and fnmatchcase(workload, entry.workload))
+    return next(matching, None)
 
 
 def host_usage_of(host_usage: Sequence[HostUsage], labels: Mapping[str, str]) -> HostUsage | None:
-    """The first entry of *host_usage* that means a node with *labels*."""
+    """Return the first entry of *host_usage* that matches a node with *labels*, or None."""
     return next((entry for entry in host_usage if entry.node_selector.items() <= labels.items()), None)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeUsage:
-    """A documented load of a whole node, to hold against the sum over its pods."""
+    """The documented total usage of a node, to compare with the sum of its pods."""
 
     node: str = spec(doc="Name of the node", names="node")
     cpu_milli: int = spec(doc="Total CPU usage", ge=0)
@@ -85,7 +85,7 @@ class NodeUsage:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConsensusGroup:
-    """Voters that need a majority: pods by namespace and labels, or nodes by label or name."""
+    """A group that needs a majority of its members. Select pods by namespace and labels, or nodes by label or name."""
 
     name: str = spec(doc="Name of the group")
     protocol: str = spec(
@@ -122,30 +122,31 @@ class ConsensusGroup:
 
     def __post_init__(self) -> None:
         heartbeat_s = self.heartbeat_s or HEARTBEATS_S[self.protocol]
-        least = 2 if self.protocol == "fabric" else LEAST_ETCD_TICKS  # ElectionTick has to be above HeartbeatTick
-        if self.election_timeout_s is not None and round(self.election_timeout_s / heartbeat_s, 6) < least:
+        min_ticks = 2 if self.protocol == "fabric" else LEAST_ETCD_TICKS  # ElectionTick must exceed HeartbeatTick
+        if self.election_timeout_s is not None and round(self.election_timeout_s / heartbeat_s, 6) < min_ticks:
             raise ValueError(
-                f"electionTimeout: {self.protocol} requires at least {least} heartbeats of {heartbeat_s:g}s, got "
+                f"electionTimeout: {self.protocol} requires at least {min_ticks} heartbeats of {heartbeat_s:g}s, got "
                 f"{self.election_timeout_s:g}s; increase it, or shorten the heartbeat"
             )
 
     def selects_node(self, labels: Mapping[str, str]) -> bool:
-        """Whether a node with *labels* is a member, where no names tell it; of a role, any value counts."""
+        """Return True if *labels* match the node selector. A role label matches with any value."""
         return all(
             labels.get(key) == value or (key in labels and key.startswith(ROLE))
             for key, value in self.node_selector.items()
         )
 
     def selects_pod(self, namespace: str, labels: Mapping[str, str]) -> bool:
-        """Whether pods of *namespace* with *labels* are members."""
+        """Return True if pods in *namespace* with *labels* are members."""
         return namespace == self.namespace and self.pod_selector.items() <= labels.items()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailureDomain:
-    """Nodes that fail together: they share a power supply, a switch, a rack or a hypervisor.
+    """Nodes that fail together because they share a power supply, switch, rack or hypervisor.
 
-    A node may be in several. The fault that selects the domain says whether they stop or are cut off.
+    A node can be in several domains. The fault that selects a domain determines whether its nodes stop or are
+    partitioned.
     """
 
     name: str = spec(doc="Name used by faults and gxsim lose")
@@ -158,15 +159,15 @@ class FailureDomain:
             raise ValueError("set either nodes or nodeSelector")
 
     def has(self, node: Node) -> bool:
-        """Whether *node* is one of its nodes."""
+        """Return True if *node* is in the domain."""
         return node.name in self.nodes if self.nodes else self.node_selector.items() <= node.labels.items()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LocalImage:
-    """Images that no registry has: they were built on nodes, or copied there. The first entry that matches counts.
+    """An image that was built on or copied to nodes and is not in a registry. The first matching entry applies.
 
-    A pod starts only on a node that has them, and not with imagePullPolicy Always.
+    Its pods start only on nodes that have the image, and never with `imagePullPolicy: Always`.
     """
 
     image: str = spec(doc="Image name. Without a tag, it matches every tag. Shell patterns such as shop/* are allowed")
@@ -184,10 +185,10 @@ FOR_AVAILABILITY = "used only by gxsim availability"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailureRate:
-    """How often something fails, and how long until it is repaired.
+    """The failure rate and repair time of one type of object.
 
-    Answers about lost data read the repair of nodes and disks, and how often disks fail; `gxsim availability` reads
-    all, and has defaults for what is absent.
+    `gxsim availability` uses every entry and has defaults for missing ones. Data loss estimates use the repair times of
+    nodes and disks, and the failure rate of disks.
     """
 
     target: str = spec(
@@ -200,14 +201,14 @@ class FailureRate:
 
     @property
     def without_effect(self) -> Mapping[str, str]:
-        """The fields that change no answer for this target but that on availability."""
+        """The fields that only ``gxsim availability`` uses for this target, with that reason."""
         unread = {"disk": (), "node": ("mtbf_s",)}.get(self.target, ("mtbf_s", "mttr_s"))
         return dict.fromkeys(unread, FOR_AVAILABILITY)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AlertRule:
-    """A Prometheus alerting rule as written."""
+    """A Prometheus alerting rule."""
 
     alert: str = spec(doc="Name of the alert")
     expr: str = spec(doc="PromQL expression")
@@ -218,7 +219,7 @@ class AlertRule:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ScrapeJob:
-    """A Prometheus job that has its own period."""
+    """A Prometheus job with its own scrape interval."""
 
     job: str = spec(doc="Name of the job")
     interval_s: float = spec(doc="Scrape interval of the job", gt=0)
@@ -226,7 +227,7 @@ class ScrapeJob:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AlertRoute:
-    """Alertmanager: alerts with these labels go to this receiver; the first route that matches counts."""
+    """An Alertmanager route that sends alerts with these labels to a receiver. The first matching route applies."""
 
     labels: Mapping[str, str] = spec(doc="Alert labels to match. Empty matches all alerts", factory=dict)
     receiver: str = spec(doc="Receiver to notify")
@@ -234,7 +235,7 @@ class AlertRoute:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Monitoring:
-    """Prometheus and Alertmanager: how often one looks, and when the other tells."""
+    """Scrape, evaluation and notification settings of Prometheus and Alertmanager."""
 
     scrape_interval_s: float = spec(60.0, doc="Default scrape interval", gt=0)
     evaluation_interval_s: float = spec(60.0, doc="Evaluation interval of alerting rules", gt=0)
@@ -258,7 +259,7 @@ class Monitoring:
 
 @dataclass(frozen=True, kw_only=True)
 class Model:
-    """Everything beside the manifests; each part may be left out."""
+    """Facts that manifests lack, such as usage, dependencies, traffic and timings. Every field is optional."""
 
     name: str = spec("model", doc="Name of the Model")
     network: Network | None = spec(None, doc="Regions and network delays")
@@ -296,7 +297,7 @@ class Model:
     pod_timings: tuple[PodTiming, ...] = spec((), doc="Startup, run and shutdown times of pods")
 
     def station_of(self, step: str) -> Station | None:
-        """The first station that is about *step* of a path."""
+        """Return the first station whose pattern matches the path step *step*, or None."""
         position = self._station_steps.first(step)
         return None if position is None else self.stations[position]
 

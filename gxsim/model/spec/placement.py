@@ -1,4 +1,4 @@
-"""A given starting placement: which pod runs on which node when the clock starts."""
+"""The Placement document: which pod runs on which node at the start of a run."""
 
 from dataclasses import dataclass
 
@@ -7,7 +7,7 @@ from gxsim.model.base.fields import spec
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlacedPods:
-    """One pod of a StatefulSet (or a bare one) by name with its node, or a Deployment with one node per replica."""
+    """The node of one StatefulSet pod or bare pod, or the nodes of a Deployment's replicas."""
 
     namespace: str = spec(doc="Namespace of the pods")
     pod: str = spec("", doc="Name of a single pod")
@@ -23,13 +23,13 @@ class PlacedPods:
 
     @property
     def key(self) -> tuple[str, str, str]:
-        """Namespace, kind and name of the object."""
+        """The namespace, kind and name of the pod or Deployment."""
         return (self.namespace, "Pod", self.pod) if self.pod else (self.namespace, "Deployment", self.deployment)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Placement:
-    """``kind: Placement``: pods it does not name are placed by the scheduler."""
+    """The initial nodes of pods. The scheduler places every pod that is not listed."""
 
     name: str = spec("placement", doc="Name of the Placement")
     pods: tuple[PlacedPods, ...] = spec((), doc="Assignments of pods to nodes")

@@ -1,4 +1,4 @@
-"""The rates that a Model states, without a request being drawn: of populations, steps of paths, and channels."""
+"""Compute the configured request rates of populations, path steps and channels, without simulating requests."""
 
 from collections import defaultdict
 
@@ -13,20 +13,20 @@ from gxsim.util.kernels.intervals import at
 
 
 def rates(population: Population, times_s: NDArray, clock_s: float) -> NDArray:
-    """(times,) requests per second at each time of the run, which begins *clock_s* after midnight."""
+    """Return the requests per second at each of *times_s* into a run that starts *clock_s* after midnight."""
     trace = population.trace
     if trace is not None:
         when = (np.array(trace.times_s) - trace.begin_s) / trace.speed
         return at(when, np.array(trace.rates) * trace.speed, times_s, blank=0.0)
-    found = population.rate * factors(population, times_s + clock_s)
+    rates_per_s = population.rate * factors(population, times_s + clock_s)
     for burst in population.bursts:
         inside = (times_s >= burst.at_s) & (times_s < burst.at_s + burst.duration_s)
-        found = np.where(inside, found * burst.factor, found)
-    return found
+        rates_per_s = np.where(inside, rates_per_s * burst.factor, rates_per_s)
+    return rates_per_s
 
 
 def factors(population: Population, clock_s: NDArray) -> NDArray:
-    """(times,) the factor of the rate at each time since midnight; before the day's first change yesterday's last."""
+    """Return the daily profile's factor at each time since midnight. The last change carries over past midnight."""
     if not population.profile:
         return np.ones(len(clock_s))
     changes = sorted(population.profile, key=lambda change: change.at_s)
@@ -35,28 +35,31 @@ def factors(population: Population, clock_s: NDArray) -> NDArray:
 
 
 def changes_s(population: Population) -> NDArray:
-    """Times of the run at which the rate changes, those of the day's profile left out."""
+    """Return the times in the run at which a trace or burst changes the rate. The daily profile is excluded."""
     if population.trace is not None:
         return (np.array(population.trace.times_s) - population.trace.begin_s) / population.trace.speed
     return np.array([end for burst in population.bursts for end in (burst.at_s, burst.at_s + burst.duration_s)])
 
 
 def profile_changes_s(population: Population, clock_s: float, begin_s: float, end_s: float) -> NDArray:
-    """Times in [*begin_s*, *end_s*) at which the profile of the day changes."""
+    """Return the times in [*begin_s*, *end_s*) at which the daily profile changes.
+
+    *clock_s* is the start time of day.
+    """
     first, last = int((begin_s + clock_s) // DAY_S), int((end_s + clock_s) // DAY_S)
     times_s = [change.at_s + day * DAY_S - clock_s for day in range(first, last + 1) for change in population.profile]
     return np.array([time_s for time_s in times_s if begin_s <= time_s < end_s])
 
 
 def recorded_s(population: Population) -> NDArray:
-    """Times of the run at which the requests of a trace without rates are sent, in order."""
+    """Return the sorted times in the run at which the requests of a trace without rates are sent."""
     assert population.trace is not None
     times_s = (np.sort(np.array(population.trace.times_s)) - population.trace.begin_s) / population.trace.speed
     return times_s[times_s >= 0]
 
 
 def visits_by_step(model: Model) -> dict[str, float]:
-    """Visits of each step per request sent, while nothing fails: by the paths' shares and the hit ratios before it."""
+    """Return the mean visits to each step per request without failures, from path shares and cache hit ratios."""
     visits = defaultdict[str, float](float)
     total = sum(path.share for path in model.paths)
     for path in (path for path in model.paths if path.share > 0):
@@ -71,14 +74,17 @@ def visits_by_step(model: Model) -> dict[str, float]:
 
 
 def writing_paths(model: Model, ledger: Ledger) -> list[Path]:
-    """The paths that write into the outbox of a channel, or anywhere if it names none; none if it has its own rate."""
+    """Return the paths that write to the ledger's outbox, or all writing paths if it names no outbox.
+
+    The list is empty if the ledger has its own rate.
+    """
     if ledger.rate is not None:
         return []
     return [path for path in model.paths if path.writes and ledger.outbox in ("", path.steps[-1])]
 
 
 def write_rate(model: Model, ledger: Ledger) -> float:
-    """Commands per second of a channel while nothing fails: its own rate, or that of the paths that write."""
+    """Return a channel's commands per second without failures: its own rate, or else that of its writing paths."""
     if ledger.rate is not None:
         return ledger.rate
     shares = sum(path.share for path in writing_paths(model, ledger))

@@ -1,4 +1,4 @@
-"""The way of a request: steps, and what a visit costs at each."""
+"""Request paths: their steps, and the cost of a visit to each."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -12,14 +12,14 @@ from gxsim.util.kernels.upstream import NEXT, POLICIES
 
 DAY_S = 86_400.0
 USER = -1  # the caller of a path's first step
-MOST_RETRIES = 10_000 * TIMES  # of one call: each is played
-MOST_VISITS = 1000  # of one request
-MOST_POOL = 100_000  # connections of one pod, which has 65 535 ports towards one address
+MOST_RETRIES = 10_000 * TIMES  # per call; each retry is simulated
+MOST_VISITS = 1000  # per request
+MOST_POOL = 100_000  # connections per pod, which has 65,535 ports per destination
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Parallel:
-    """Steps of a path that one caller calls at the same time."""
+    """Steps of a path that one caller calls concurrently."""
 
     steps: tuple[str, ...] = spec(doc="Consecutive steps of the path. The caller of the first step calls all of them")
     wait_for: int = spec(0, doc="Number of responses to wait for. 0 waits for all", ge=0)
@@ -30,14 +30,17 @@ class Parallel:
             raise ValueError(f"waitFor: {self.wait_for} exceeds the {count} steps; use at most {count}")
 
     def first_in(self, steps: Sequence[str]) -> int | None:
-        """Where these begin among *steps* of a path, after its first; None where they do not follow each other."""
+        """Return the index, at least 1, at which this group occurs consecutively in *steps*, or None."""
         count = len(self.steps)
-        found = (i for i in range(1, len(steps)) if count and tuple(steps[i : i + count]) == self.steps)
-        return next(found, None)
+        starts = (i for i in range(1, len(steps)) if count and tuple(steps[i : i + count]) == self.steps)
+        return next(starts, None)
 
 
 class Call(NamedTuple):
-    """*step* is called by the call at position *caller*, perhaps *together* with others, of which one *is_first*."""
+    """A call to ``step`` by the call at index ``caller``.
+
+    ``together`` is its parallel group, which ``is_first`` starts.
+    """
 
     step: str
     caller: int
@@ -47,7 +50,10 @@ class Call(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodRateLimit:
-    """nginx's limit_req in each pod of a step, such as an ingress controller: each pod counts for itself."""
+    """A rate limit like nginx's limit_req in each pod of a step, such as an ingress controller.
+
+    Pods count separately.
+    """
 
     rate: float = spec(doc="Requests per second per client address", gt=0, le=1e9)
     burst: int = spec(0, doc="Excess requests that may be queued", ge=0, le=1_000_000_000)
@@ -68,7 +74,7 @@ class PodRateLimit:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Path:
-    """A request path: steps in order; a step is ``namespace/service`` or an edge such as ``nginx``."""
+    """A request path: an ordered list of steps. Each step is `namespace/service` or an edge such as `nginx`."""
 
     name: str = spec(doc="Name of the path")
     route: str = spec("", doc="URL prefix at the edge", no_effect=FOR_READERS)
@@ -135,8 +141,12 @@ class Path:
                 raise ValueError(f"parallel: {problem}")
 
     def calls(self) -> list[Call]:
-        """The steps as they are written; one that follows itself has the same caller, as do those in parallel."""
-        groups = {(one.first_in(self.steps) or 0) + n: one for one in self.parallel for n in range(len(one.steps))}
+        """Return one call per step. A repeated step keeps its caller, and parallel steps share one."""
+        groups = {
+            (parallel.first_in(self.steps) or 0) + n: parallel
+            for parallel in self.parallel
+            for n in range(len(parallel.steps))
+        }
         calls: list[Call] = []
         for position, step in enumerate(self.steps):
             group, before = groups.get(position), self.steps[:position]
@@ -149,7 +159,7 @@ class Path:
         return calls
 
     def times_called(self, position: int) -> int:
-        """How often ``repeats``, its own and those of its callers, make a request call the step at *position*."""
+        """Return how often one request calls the step at *position*, given its own and its callers' ``repeats``."""
         calls, count = self.calls(), 1
         while position != USER:
             count, position = count * self.repeats.get(calls[position].step, 1), calls[position].caller
@@ -158,7 +168,7 @@ class Path:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StationChange:
-    """Something that happens to the pods of a station: a pause, another number of servers, or a crash."""
+    """A scheduled event on the pods of a station: a pause, a change in the number of servers, or a crash."""
 
     pods: str = spec("*", doc="Affected pods or edge hosts. Shell patterns are allowed")
     at_s: float = spec(doc="Time of the change, from the start of the run", ge=0)
@@ -178,9 +188,9 @@ class StationChange:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Upstream:
-    """Callers balance over pods and try others as an nginx ``upstream`` does; each calling node is one instance.
+    """Client-side load balancing and failover, as in an nginx `upstream`. Each calling node is one instance.
 
-    Defaults are nginx's own. Weights of an endpoint are those of its node.
+    The defaults are nginx's. An endpoint has the weight of its node.
     """
 
     policy: str = spec("roundRobin", doc="Load-balancing policy", choices=POLICIES)
@@ -207,9 +217,9 @@ class Upstream:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CallRetries:
-    """What the callers of a step do about a call that fails, as a client library or a service mesh does.
+    """How the callers of a step retry a failed call, as a client library or service mesh does.
 
-    Each try picks its pod anew. A call that is given up is worked on nevertheless, with the calls that it makes.
+    Each attempt selects a pod again. An abandoned call is still processed, including its downstream calls.
     """
 
     attempts: int = spec(doc="Number of retries. With 0, only the timeout applies", ge=0, le=100)
@@ -224,7 +234,7 @@ class CallRetries:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Station:
-    """What one visit costs at the pods behind a step of a path."""
+    """The service time and capacity of the pods behind a step of a path."""
 
     step: str = spec(doc="Step, as namespace/service or the name of an edge. Shell patterns are allowed")
     service_time_s: float = spec(doc="Mean service time per request", gt=0, le=DAY_S)
@@ -314,7 +324,7 @@ class Station:
         self._check_kinds()
 
     def _check_kinds(self) -> None:
-        """The kinds of queue that there is one exact method for."""
+        """Raise ValueError for a combination of queue features that has no exact simulation method."""
         kinds = {"cpuBound": self.cpu_bound, "holds": self.holds, "changes": bool(self.changes)}
         names = [name for name, is_set in kinds.items() if is_set]
         if len(names) > 1:
@@ -327,11 +337,11 @@ class Station:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Callers:
-    """How long after the control plane callers know that an endpoint has come or gone.
+    """The delay until callers learn that an endpoint was added or removed.
 
-    kube-proxy writes its rules at most once a second (minSyncPeriod), and the workers of ingress-nginx read endpoints
-    once a second (BACKENDS_SYNC_INTERVAL in balancer.lua). CoreDNS answers with a TTL of 5 s (defaultTTL in
-    plugin/kubernetes) unless its Corefile has `ttl`, as kubeadm's does with 30 s.
+    kube-proxy updates its rules at most once per second (minSyncPeriod), and ingress-nginx reads endpoints once per
+    second (BACKENDS_SYNC_INTERVAL in balancer.lua). CoreDNS uses a TTL of 5s (defaultTTL in plugin/kubernetes) unless
+    its Corefile sets `ttl`. kubeadm sets 30s.
     """
 
     endpoint_delay_s: float = spec(
@@ -343,7 +353,7 @@ class Callers:
     source: str = spec("chosen after kube-proxy, ingress-nginx and CoreDNS", doc="Source of these values")
 
     def delay_s(self, station: Station, *, headless: bool) -> float:
-        """The delay of the callers of a Service with *station*."""
+        """Return the endpoint propagation delay for a Service with *station*, which may override the default."""
         if station.endpoint_delay_s is not None:
             return station.endpoint_delay_s
         return self.headless_delay_s if headless else self.endpoint_delay_s

@@ -1,4 +1,4 @@
-"""A scenario: which cluster, what goes wrong, for how long, and what is expected."""
+"""The Scenario document: a cluster, its faults, the simulated duration and the expectations."""
 
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -13,7 +13,7 @@ DEFAULT_SEED = 1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Incident:
-    """What a record says of the incident that a scenario plays; ``run`` prints it beside its own answer."""
+    """The real incident that a scenario reproduces. `gxsim run` prints it next to the simulated result."""
 
     happened: str = spec(doc="One-sentence summary of the real incident")
     differs: str = spec("", doc="One-sentence summary of how the simulation differs from it")
@@ -22,7 +22,7 @@ class Incident:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scenario:
-    """``kind: Scenario`` of a scenario file; paths in it are relative to the file."""
+    """A cluster, the faults to inject and the expected results. Paths are relative to the scenario file."""
 
     name: str = spec(doc="Name of the scenario", default="scenario")
     question: str = spec("", doc="Question that the scenario answers, in one sentence")
@@ -73,11 +73,11 @@ class Scenario:
 
     @property
     def clock_s(self) -> int:
-        """Seconds from midnight to the start."""
+        """The start time in seconds since midnight."""
         return clock_s(self.clock)
 
     @property
     def began_unix_s(self) -> float:
-        """The start in seconds since 1970."""
+        """The start time in Unix seconds."""
         start = day(self.date)
         return datetime(start.year, start.month, start.day, tzinfo=UTC).timestamp() + self.clock_s

@@ -1,4 +1,4 @@
-"""How data grows, is copied and is lost: the storage part of ``kind: Model``."""
+"""The storage part of a Model: data growth, backups and durability."""
 
 import re
 from collections.abc import Iterable, Mapping
@@ -9,14 +9,14 @@ from typing import Any
 from gxsim.model.base.fields import file_name, spec
 
 _ETCD = re.compile(r"\betcd\b", re.IGNORECASE)
-_BESIDE = re.compile(r"snapshot|backup|\bwal\b|\blogs?\b", re.IGNORECASE)  # what etcd keeps beside its database
+_BESIDE = re.compile(r"snapshot|backup|\bwal\b|\blogs?\b", re.IGNORECASE)  # etcd's files other than its database
 _WAL = re.compile(r"(?<![a-z])(wal|xlog)s?(?![a-z])|write.ahead", re.IGNORECASE)
 
 
-def _lower_end_first(noun: Any) -> None:
-    """Raise ValueError for a range of *noun* that is written the other way round."""
-    for field in fields(noun):
-        value = getattr(noun, field.name)
+def _lower_end_first(entry: Any) -> None:
+    """Raise ValueError if a range field of the dataclass *entry* has its upper bound first."""
+    for field in fields(entry):
+        value = getattr(entry, field.name)
         if isinstance(value, tuple) and len(value) == 2 and not isinstance(value[0], str) and value[0] > value[1]:
             raise ValueError(
                 f"{file_name(field.name)}: the lower bound must come first, got [{value[0]:g}, {value[1]:g}]"
@@ -25,9 +25,9 @@ def _lower_end_first(noun: Any) -> None:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Growth:
-    """What a workload's volumes grow by, each; *retention* cuts off what is older.
+    """The growth of each volume of a workload. Data older than `retention` is removed.
 
-    Entries of one name grow alike: the same ledger is on every orderer and every peer.
+    Entries with the same name grow at the same rate, like one ledger that is stored on every orderer and peer.
     """
 
     name: str = spec(doc="Name of the data. A name containing `WAL` marks the log that a replication slot retains")
@@ -74,17 +74,17 @@ class Growth:
 
     @property
     def is_wal(self) -> bool:
-        """Whether it is a write-ahead log that is written and removed again, by its name."""
+        """True if it is a write-ahead log by name, and it grows and has a retention."""
         return bool(_WAL.search(self.name)) and self.retention_s is not None and self._rates_bytes()[1] > 0
 
     def _rates_bytes(self) -> tuple[int, int]:
-        """Per day, or per write where nothing is stated per day."""
+        """Return the growth range per day, or per write if no daily growth is configured."""
         return self.per_day_bytes if self.per_day_bytes[1] else self.per_write_bytes or (0, 0)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostGrowth:
-    """What is on a node's disk outside volumes: images, container logs, etcd, the system. Every entry counts."""
+    """Data on a node's disk outside volumes, such as images, logs, etcd and the system. All matching entries add up."""
 
     name: str = spec(
         doc="Name of the data. A growing entry with `etcd` in its name is the etcd database, limited by "
@@ -109,14 +109,14 @@ class HostGrowth:
 
     @property
     def is_etcd_database(self) -> bool:
-        """Whether it is etcd's database that grows, by its name."""
+        """True if the entry grows and its name refers to etcd's database."""
         named = _ETCD.search(self.name) and not _BESIDE.search(self.name)
         return bool(named) and self.per_day_bytes[1] > 0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Backup:
-    """A schedule of copies and how long it takes to bring one back."""
+    """A backup schedule and its restore time."""
 
     name: str = spec(doc="Name of the backup")
     namespace: str = spec(doc="Namespace of the workload")
@@ -137,13 +137,13 @@ class Backup:
         _lower_end_first(self)
 
     def is_about(self, namespace: str, workload: str) -> bool:
-        """Whether the entry is about this workload."""
+        """Return True if the entry matches this workload."""
         return self.namespace == namespace and fnmatchcase(workload, self.workload)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Store:
-    """How a workload keeps its data: what a crash costs, and who else has it. The first entry that matches counts."""
+    """The durability and replication of a workload's data. The first matching entry applies."""
 
     name: str = spec(doc="Name of the variant, such as independent or streaming replica")
     namespace: str = spec(doc="Namespace of the workload")
@@ -207,16 +207,16 @@ class Store:
         _lower_end_first(self)
 
     def is_about(self, namespace: str, workload: str) -> bool:
-        """Whether the entry is about this workload."""
+        """Return True if the entry matches this workload."""
         return self.namespace == namespace and fnmatchcase(workload, self.workload)
 
     def lacks_data(self, pod: str, workload: str) -> bool:
-        """Whether ``podsWithData`` leaves out *pod* of *workload*; pods of a Deployment go by its name."""
+        """Return True if ``podsWithData`` excludes *pod*. A Deployment's pods are listed by the *workload* name."""
         return self.pods_with_data is not None and not {pod, workload} & {*self.pods_with_data}
 
 
-STANDBY_LABEL = "gxsim/standby-of"  # of the pod that --with standby adds as a copy of a workload
-STATED_IN = {  # figure: the field that states it; what writes are held against follows from the model
+STANDBY_LABEL = "gxsim/standby-of"  # on the pod that --with standby adds as a copy of a workload
+STATED_IN = {  # metric -> the field with its documented value; writes are compared with the Model's traffic
     "growth": "amount_bytes",
     "relativeGrowth": "share",
     "claims": "amount_bytes",
@@ -229,12 +229,18 @@ STATED_IN = {  # figure: the field that states it; what writes are held against 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StorageStatement:
-    """A documented figure of storage, to hold against what follows from the manifests and the rest of the model.
+    """A documented storage value, to verify against the manifests and the rest of the Model.
 
-    The figures: ``growth`` per month of one copy of what grows; ``relativeGrowth`` of the whole cluster per month;
-    ``claims`` of volumes; ``claimsShare`` of the nodes' disks; ``reach`` of the kept copies into the past; ``restore``
-    of a backup; ``fits`` the most that retention or the kept copies leave; ``writes`` per second that the growth pays
-    for, against those of the request paths.
+    `figure` selects the metric:
+
+    - `growth`: monthly growth of one copy of the data
+    - `relativeGrowth`: monthly growth of the whole cluster, as a fraction
+    - `claims`: total size of the PVCs
+    - `claimsShare`: that size as a fraction of the nodes' disks
+    - `reach`: how far back the retained backups go
+    - `restore`: restore time of a backup
+    - `fits`: maximum size given the retention or the retained backups
+    - `writes`: writes per second that the growth implies, compared with the request paths
     """
 
     text: str = spec(doc="Text of the statement")
@@ -251,14 +257,14 @@ class StorageStatement:
 
     def __post_init__(self) -> None:
         _lower_end_first(self)
-        needs = STATED_IN.get(self.figure)
-        if needs and getattr(self, needs) is None:
-            raise ValueError(f"figure {self.figure} requires the field {file_name(needs)!r}")
+        required_field = STATED_IN.get(self.figure)
+        if required_field and getattr(self, required_field) is None:
+            raise ValueError(f"figure {self.figure} requires the field {file_name(required_field)!r}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Series:
-    """Time series that Prometheus stores: so many for each of something the cluster has."""
+    """The number of time series that Prometheus stores for a job, per target, node, pod or container."""
 
     job: str = spec(doc="Name of the scrape job")
     each: str = spec(
@@ -274,7 +280,7 @@ class Series:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SampleStore:
-    """The volume of Prometheus: bytes per sample times samples per second times retention."""
+    """Prometheus storage. Its size is bytes per sample × samples per second × retention."""
 
     namespace: str = spec(doc="Namespace of the workload")
     workload: str = spec(doc="Name of the workload")
@@ -290,5 +296,5 @@ class SampleStore:
 
 
 def store_in_force(stores: Iterable[Store], namespace: str, workload: str) -> Store | None:
-    """The first of *stores* that is about a workload and is no variant to compare with."""
+    """Return the first deployed entry of *stores* that matches the workload, or None."""
     return next((store for store in stores if store.in_force and store.is_about(namespace, workload)), None)

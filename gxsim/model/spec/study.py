@@ -1,4 +1,4 @@
-"""A study: which values of an input to try, what to measure, and how exactly."""
+"""The Study document: the parameters to vary, the metrics to record and the required precision."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -8,12 +8,12 @@ from gxsim.model.base.fields import spec
 
 KIND = "Study"
 DESIGNS = GRID, MORRIS, SOBOL = "grid", "morris", "sobol"
-MOST_RUNS = 100_000  # of a whole study
+MOST_RUNS = 100_000  # per study
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Axis:
-    """One input that varies: over its ``values``, or over the range ``from`` … ``to``."""
+    """A parameter to vary, over a list of `values` or over the range `from` to `to`."""
 
     name: str = spec("", doc="Name in tables. Defaults to the last part of the field")
     field: str | tuple[str, ...] = spec(
@@ -50,7 +50,7 @@ class Axis:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Study:
-    """``kind: Study``, which ``gxsim sweep`` plays; paths in it are relative to the file."""
+    """A parameter study for `gxsim sweep`. Paths are relative to the study file."""
 
     question: str = spec("", doc="Question that the study answers, in one sentence. Used as the page heading")
     input: str | tuple[str, ...] = spec((), doc="Scenario and cluster, as accepted by `-f`. Add more with `-f`")

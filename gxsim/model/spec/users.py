@@ -1,10 +1,10 @@
-"""Who sends requests: users by region, when they send, what they do about a failure, and how their name is answered."""
+"""Users and their entry points: request rates by region, retries, DNS failover and edge proxies."""
 
 from dataclasses import dataclass
 
 from gxsim.model.base.fields import spec
 
-MOST_CLIENTS = 20_000_000  # of one population
+MOST_CLIENTS = 20_000_000  # per population
 FAILURES = (
     "edgeDown",
     "rateLimited",
@@ -24,10 +24,10 @@ FAILURES = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Dns:
-    """How the public name follows failures.
+    """Failover of the public DNS name.
 
-    Either ``change`` says how long it takes in all, or it is the sum of detection, decision and publication. Detection
-    is the last of ``failures`` checks in a row that fail, one every ``checkInterval`` from the start of the run on.
+    Set the total time with `change`, or let it be the sum of detection, operator decision and publication. A failure is
+    detected after `failures` consecutive failed checks, which run every `checkInterval` from the start of the run.
     """
 
     name: str = spec(doc="Public DNS name")
@@ -55,11 +55,11 @@ class Dns:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HealthCheck:
-    """A load balancer checks nodes, and sends the users of one that fails to the nearest one that passes.
+    """Health checks of a load balancer, which sends the users of a failing node to the nearest healthy one.
 
-    A node fails while it is down, and while it has no ready pod of a Service with externalTrafficPolicy Local that the
-    edge calls (healthCheckNodePort). Defaults are those of Google Cloud's load balancers for Services
-    (gceHcCheckIntervalSeconds and the thresholds beside it in kubernetes/cloud-provider-gce).
+    A node fails its check while it is down, or while it has no ready pod of a Service with `externalTrafficPolicy:
+    Local` that the edge calls (healthCheckNodePort). The defaults are those of Google Cloud's load balancers for
+    Services (gceHcCheckIntervalSeconds and its thresholds in kubernetes/cloud-provider-gce).
     """
 
     interval_s: float = spec(8.0, doc="Interval between checks, counted from the start of the run", gt=0)
@@ -69,7 +69,7 @@ class HealthCheck:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Edge:
-    """A reverse proxy on some nodes, outside Kubernetes, that forwards to NodePorts of its own node."""
+    """A reverse proxy that runs on some nodes outside Kubernetes and forwards to its own node's NodePorts."""
 
     name: str = spec(doc="Name used in paths")
     nodes: tuple[str, ...] = spec(doc="Nodes that the edge runs on", names="node")
@@ -92,7 +92,7 @@ class Edge:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RateChange:
-    """From this time of day on, every day, the rate is the average times the factor."""
+    """A step in the daily profile. From this time of day, the rate is the average multiplied by `factor`."""
 
     at_s: float = spec(doc="Time since midnight, or a time of day such as 14:30", ge=0, time_of_day=True)
     factor: float = spec(doc="Multiplier of the average rate", ge=0)
@@ -100,7 +100,7 @@ class RateChange:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Burst:
-    """For some time of the run the rate is the factor times what it would be."""
+    """A period of the run in which the rate is multiplied by `factor`."""
 
     at_s: float = spec(doc="Start of the burst, from the start of the run", ge=0)
     duration_s: float = spec(doc="Duration of the burst", gt=0)
@@ -109,7 +109,7 @@ class Burst:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Trace:
-    """When requests were really sent, from a CSV file with a header or as lists: each time, or a rate from each on."""
+    """Recorded traffic, from a CSV file with a header or from inline lists. It gives either request times or rates."""
 
     file: str = spec("", doc="CSV file, relative to the Model file")
     column: str = spec(
@@ -137,10 +137,10 @@ class Trace:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Retries:
-    """What a user, or the program that acts for one, does about a failed request: waits and sends it again.
+    """How users, or their client programs, retry a failed request.
 
-    The n-th pause is ``backoff * factor ** (n - 1)``, less a share drawn up to ``jitter``. A user who has a path's
-    ``patience`` gives up an attempt when it ends; the servers work on it nevertheless.
+    The nth back-off is `backoff * factor ** (n - 1)`, shortened by a random fraction of up to `jitter`. If the path
+    sets `patience`, a user abandons an attempt after that time, but the servers still process it.
     """
 
     attempts: int = spec(doc="Number of retries", ge=1, le=14)
@@ -154,7 +154,7 @@ class Retries:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Population:
-    """Users of one region and the edge that DNS gives them."""
+    """The users in one region, and the edge node that DNS sends them to."""
 
     name: str = spec(doc="Name of the population")
     latitude: float = spec(doc="Latitude in degrees north", ge=-90, le=90)
