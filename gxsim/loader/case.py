@@ -1,4 +1,4 @@
-"""One way from anything that a user has to the Case that every command works with."""
+"""Load any mix of input files into the Case that every command works with. Start with ``load_case``."""
 
 import dataclasses
 import math
@@ -11,8 +11,7 @@ from typing import Any
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import name_of, namespace_of
-from gxsim.loader.apply.admission_additions import notes_on_additions
-from gxsim.loader.apply.applied import new_in_default, with_shown_workloads
+from gxsim.loader.apply.applied import new_in_default, notes_on_additions, with_shown_workloads
 from gxsim.loader.apply.existing import existing_objects, find_retained
 from gxsim.loader.apply.feature_gates import without_gated_fields
 from gxsim.loader.apply.manifests import cluster_of
@@ -33,19 +32,16 @@ from gxsim.loader.nodes.cloned_nodes import with_twins
 from gxsim.loader.nodes.csi_nodes import notes_on_missing_drivers
 from gxsim.loader.nodes.node_shape import nodes_of_shapes
 from gxsim.loader.nodes.typed_nodes import notes_on_types
-from gxsim.loader.objects.fractional_bytes import notes_on_fractional_bytes
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.objects.hpa import with_autoscaled_replicas
 from gxsim.loader.objects.ingresses import with_routed_ports
 from gxsim.loader.objects.node_autoscalers import unmodelled_autoscalers
-from gxsim.loader.objects.pod_fields import unmodelled_disk_limits
+from gxsim.loader.objects.pod_fields import notes_on_fractional_bytes, unmodelled_disk_limits
 from gxsim.loader.objects.precedence import as_manifest, identity_of, manifests_last
 from gxsim.loader.objects.priorities import notes_on_priorities
 from gxsim.loader.reading import Reading, read_paths, with_named_files
-from gxsim.loader.scenario.fault_traces import refuse_empty_traces, with_traces
 from gxsim.loader.scenario.inputs import Input, Inputs
-from gxsim.loader.scenario.kinds import located, read_kind
-from gxsim.loader.scenario.needs import with_needs
+from gxsim.loader.scenario.kinds import located, read_kind, with_needs
 from gxsim.loader.scenario.no_effect import notes_without_effect
 from gxsim.loader.scenario.path_shares import notes_on_waiting_users, without_other_requests
 from gxsim.loader.scenario.references import (
@@ -55,12 +51,12 @@ from gxsim.loader.scenario.references import (
     problems_of_run,
     wrong_names,
 )
-from gxsim.loader.scenario.request_traces import with_request_traces
+from gxsim.loader.scenario.request_traces import refuse_empty_traces, with_request_traces, with_traces
 from gxsim.loader.snapshot.coverage import notes_on_lacking_pods, partial_kinds
 from gxsim.loader.snapshot.missing_nodes import MissingNodes, resolve_missing_nodes
 from gxsim.loader.snapshot.outdated import without_outdated
 from gxsim.loader.snapshot.same_cluster import files_of_one_cluster
-from gxsim.loader.usage.usage_amounts import notes_on_usage
+from gxsim.loader.usage.workload_usage import notes_on_usage
 from gxsim.model.base.notes import Note, unknown_without
 from gxsim.model.k8s.cluster import REPLACING_PODS, Cluster
 from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, Profile
@@ -75,20 +71,52 @@ TAKEN_AS_FREE = "the resources they use are counted as free"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Case:
-    """What every command works with: cluster, Model, Placement and Scenario, loaded.
+    """All loaded input: the cluster, Model, Placement and Scenario.
 
-    ``file_names`` are what stored documents call the files of the input, by their paths as they were written;
-    ``digests`` maps each such name to the SHA-256 of the file. ``objects`` are the documents that the cluster was made
-    of, and ``document`` is that of the scenario, None where the input has none; ``own_documents`` are those of the
-    scenario, the Model and the Placement that there are. ``monitoring_files`` are the rule files and the
-    configurations of Prometheus and Alertmanager that stand in no object.
+    Create a Case with `gxsim.load`. It is immutable.
 
-    ``notes`` is the one list of what a reader has to know about the input; each part of gxsim that leaves out or
-    assumes something adds to it.
+    Attributes
+    ----------
+    scenario : Scenario
+        The faults and expectations. A default Scenario without faults if the input has none.
+    cluster : Cluster
+        The Kubernetes objects, after defaulting and admission.
+    model : Model
+        Facts that manifests lack, completed with assumed values.
+    placement : Placement or None
+        The initial assignment of pods to nodes, if the input has one.
+    profile : Profile
+        The scheduler's plugins and weights.
+    digests : dict of str to str
+        The SHA-256 of each input file, keyed by the file's name in stored results.
+    file_names : mapping of str to str
+        The name of each input file in stored results, keyed by its path as given.
+    notes : tuple of Note
+        Everything that was assumed, left out or unknown during loading.
+    served_before : frozenset of str
+        The Services that had a ready endpoint before manifests were applied to the snapshot.
+    ran_before : frozenset of str
+        The workloads that had a ready pod at that time.
+    images_before : frozenset of (str, str) or None
+        The (node, image) pairs present before a change. None if there is no change.
+    removed : Cluster
+        The nodes that edits removed, and the bare pods on them.
+    document : Document or None
+        The Scenario's source document.
+    own_documents : tuple of Document
+        The source documents of the Scenario, Model and Placement, where present.
+    objects : tuple of Document
+        The source documents of the cluster.
+    monitoring_files : tuple of Document
+        Standalone rule files, and Prometheus and Alertmanager configurations.
+    draw_keys : mapping of str to sequence of int
+        Keys that give a variant of an input the same random draws as the original.
 
-    ``served_before`` are the Services with a ready endpoint before manifests beside the snapshot were applied,
-    ``ran_before`` the workloads with a ready pod. ``removed`` has the nodes that edits took out, and the bare pods that
-    went with them. ``draw_keys`` let it meet the chance of the input that it is a variant of (``state.draw_keys``).
+    Examples
+    --------
+    >>> case = gxsim.load("shop.yaml")
+    >>> len(case.cluster.nodes)
+    3
     """
 
     scenario: Scenario
@@ -101,7 +129,7 @@ class Case:
     notes: tuple[Note, ...] = ()
     served_before: frozenset[str] = frozenset()
     ran_before: frozenset[str] = frozenset()
-    images_before: frozenset[tuple[str, str]] | None = None  # (node, image) before a change; None: there is none
+    images_before: frozenset[tuple[str, str]] | None = None
     removed: Cluster = field(default_factory=Cluster, repr=False)
     document: Document | None = field(default=None, repr=False)
     own_documents: tuple[Document, ...] = field(default=(), repr=False)
@@ -111,11 +139,11 @@ class Case:
 
     @property
     def began_unix_s(self) -> float:
-        """The start in seconds since 1970: by the scenario, else the time of the snapshot, else 2026-01-01."""
+        """The start time in Unix seconds: the Scenario's, or else the snapshot's, or else 2026-01-01."""
         return self.scenario.began_unix_s
 
     def gives(self, name: str) -> bool:
-        """Whether the scenario's file gives the field *name*, such as ``ties``."""
+        """Return True if the Scenario file explicitly sets the field *name*, such as ``ties``."""
         return self.document is not None and name in self.document.value["spec"]
 
     def with_seed(self, seed: int | None) -> "Case":
@@ -133,11 +161,14 @@ class Case:
         return dataclasses.replace(self, scenario=dataclasses.replace(self.scenario, seed=seed, ties=ties))
 
     def located(self) -> AbstractContextManager[None]:
-        """Errors about fields of ``own_documents`` that turn up within get the field's file and line."""
+        """Return a context manager that adds file and line to errors about Scenario, Model or Placement fields."""
         return located(*self.own_documents)
 
     def check_names(self, *data_planes: str) -> None:
-        """Raise ScenarioError where the Model names what is not there and a run with *data_planes* needs it."""
+        """Raise ScenarioError if a run with *data_planes* needs an object that the Model names but the cluster lacks.
+
+        Also check that consensus groups and request volumes are within the input limits.
+        """
         with self.located():
             for path, problem in problems_of_run(self.model, self.cluster, data_planes):
                 raise ScenarioError(dotted_path(path), problem)
@@ -164,14 +195,33 @@ def case_of(
     missing_nodes: MissingNodes = MissingNodes.REJECT,
     allow_all_rejected: bool = False,
 ) -> Case:
-    """The Case that *inputs* describe, with the nodes of *node_shapes* added.
+    """Load *inputs* into a Case.
 
-    *inputs* are files, folders, archives, ``-`` or names of bundled scenarios, in any mix of manifests, snapshots,
-    Scenario, Model, Placement and KubeSchedulerConfiguration, which differ by their kind. *variables* replace
-    ``${NAME}`` in them. *scheduler* is a KubeSchedulerConfiguration file, in place of any other. *strict* makes the
-    first object that is left out an error. *former_nodes* are those before a change: the pods on one that the input
-    lacks have gone with it, and a Placement that names it no longer holds. *missing_nodes* applies to pods
-    on any other node that the input lacks. *allow_all_rejected* is as for ``cluster_of``. Raises ScenarioError.
+    Parameters
+    ----------
+    inputs
+        Files, folders, archives, ``-`` or names of bundled scenarios. They may hold any mix of manifests, snapshots,
+        Scenario, Model, Placement and KubeSchedulerConfiguration.
+    node_shapes
+        Nodes to add to the cluster.
+    variables
+        Values for ``${NAME}`` in the inputs.
+    scheduler
+        A KubeSchedulerConfiguration file that overrides any in the inputs.
+    strict
+        Raise for the first object that would be left out.
+    former_nodes
+        The node names before a change. If the input lacks one, its pods are dropped and a Placement that names it is
+        ignored.
+    missing_nodes
+        What to do with pods on any other node that the input lacks.
+    allow_all_rejected
+        Accept an input without a valid object.
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid.
     """
     reading = with_named_files(read_paths(inputs, variables))
     case = made_of(
@@ -187,7 +237,7 @@ def case_of(
 
 
 def with_file_names(case: Case, reading: Reading) -> Case:
-    """*case*, which was made of *reading*, with the names that stored documents have for its files."""
+    """Return *case* with the file names that stored results use. *reading* is what it was built from."""
     assert reading.files
     names = reading.files.names([*case.digests, *(file for note in case.notes for file in note.files)], reading.paths)
     digests = dict(sorted((names.get(file, file), digest) for file, digest in case.digests.items()))
@@ -205,9 +255,9 @@ def made_of(
     missing_nodes: MissingNodes = MissingNodes.REJECT,
     allow_all_rejected: bool = False,
 ) -> Case:
-    """The Case of *reading*, with its files called by their paths; the other arguments are those of ``case_of``."""
+    """Build a Case from parsed input, naming files by their paths. See ``load_case`` for the other parameters."""
     inputs, document, overlays = reading.inputs.copy(), reading.scenario, reading.overlays
-    description, places, configuration = reading.model, reading.placement, reading.scheduler
+    model_document, placement_document, configuration = reading.model, reading.placement, reading.scheduler
     scenario = Scenario(name="manifests", manifests=reading.paths)
     if document:
         scenario, folder = read_kind(document, "Scenario"), Path(document.file).parent
@@ -220,30 +270,32 @@ def made_of(
             raise document.error(
                 ("spec",), "missing field 'manifests'; list the files and folders of Kubernetes manifests"
             )
-    last = {id(overlay) for overlay in overlays}
-    files = files_of_one_cluster([document for document in inputs.objects if id(document) not in last], inputs.notes)
-    partial = partial_kinds(inputs.objects)  # also of files whose pods a newer one shows
+    overlay_ids = {id(overlay) for overlay in overlays}
+    files = files_of_one_cluster(
+        [document for document in inputs.objects if id(document) not in overlay_ids], inputs.notes
+    )
+    partial = partial_kinds(inputs.objects)  # includes files whose pods a newer file supersedes
     inputs.objects = without_outdated(inputs.objects, inputs.notes, files)
     inputs.objects = [*inputs.objects, *find_retained(inputs.objects, inputs.notes)]
     inputs.objects, node_shapes = with_twins(inputs.objects, node_shapes)
-    manifests = [manifest for manifest in inputs.objects if id(manifest) not in last]
+    manifests = [manifest for manifest in inputs.objects if id(manifest) not in overlay_ids]
     cluster = cluster_of(manifests, overlays=overlays, strict=strict, allow_all_rejected=allow_all_rejected)
     cluster = replace(cluster, partial_kinds=partial)
-    if gone := set(former_nodes if cluster.nodes else ()).difference(node.name for node in cluster.nodes):
-        cluster = replace(cluster, pods=tuple(pod for pod in cluster.pods if pod.node_name not in gone))
+    if removed_nodes := set(former_nodes if cluster.nodes else ()).difference(node.name for node in cluster.nodes):
+        cluster = replace(cluster, pods=tuple(pod for pod in cluster.pods if pod.node_name not in removed_nodes))
     cluster, notes = _with_nodes(cluster, node_shapes, missing_nodes)
     documents = manifests_last(inputs.objects)
     notes += notes_on_lacking_pods(cluster, documents)
     cluster, assumptions = _with_assumptions(cluster, inputs.objects)
     question = Question(cluster=cluster, documents=documents, scenario=scenario if document else None)
-    model, assumed = _model(inputs, description, question)
+    model, assumed = _model(inputs, model_document, question)
     cluster = with_routed_ports(without_gated_fields(cluster, model, documents), documents)
     existing = {f"{namespace}/{name}" for _, kind, namespace, name in existing_objects() if kind == "Pod"}
     cluster = without_refused_pods(with_pod_security(cluster, model, documents), existing)
     limits = unmodelled_disk_limits(cluster, model, scenario.faults)
     cluster = replace(cluster, unmodelled=(*cluster.unmodelled, *limits))
-    placement = _placement(places, cluster, gone) if places else None
-    inputs.notes += notes_on_repeated_entries(placement, places) if placement and places else ()
+    placement = _placement(placement_document, cluster, removed_nodes) if placement_document else None
+    inputs.notes += notes_on_repeated_entries(placement, placement_document) if placement and placement_document else ()
     profile = DEFAULT_PROFILE
     if configuration:
         scheduling = scheduler_configuration_of(configuration)
@@ -265,33 +317,35 @@ def made_of(
         digests=inputs.digests,
         notes=tuple(notes),
         document=document,
-        own_documents=tuple(one for one in (document, description, places) if one),
+        own_documents=tuple(
+            source_document for source_document in (document, model_document, placement_document) if source_document
+        ),
         objects=tuple(documents),
         monitoring_files=tuple(inputs.monitoring),
     )
 
 
 def _with_assumptions(cluster: Cluster, objects: Sequence[Document]) -> tuple[Cluster, list[Note]]:
-    """*cluster* with the replicas, claims and classes that its *objects* do not say, and what is assumed or unknown."""
-    unplaced = new_in_default(cluster, _without_namespace(objects))
+    """Fill in the replicas, PVCs and StorageClasses that *objects* omit. Return the cluster and the notes."""
+    namespace_notes = new_in_default(cluster, _without_namespace(objects))
     cluster, storage = with_missing_storage(with_shown_workloads(cluster, _without_replicas(objects)))
     cluster, scaled = with_autoscaled_replicas(cluster)
     cluster, required = with_required_objects(cluster)
     check_size(cluster, " after HPA scaling")
-    unsure = [*notes_on_additions(cluster), *notes_on_priorities(cluster), *_notes_on_capacity(cluster)]
-    unsure += [*notes_on_fractional_bytes(cluster), *notes_on_missing_drivers(cluster)]
-    unsure += notes_on_refused_claims(cluster)
-    return cluster, [*storage, *unplaced, *unsure, *scaled, *required]
+    uncertain = [*notes_on_additions(cluster), *notes_on_priorities(cluster), *_notes_on_capacity(cluster)]
+    uncertain += [*notes_on_fractional_bytes(cluster), *notes_on_missing_drivers(cluster)]
+    uncertain += notes_on_refused_claims(cluster)
+    return cluster, [*storage, *namespace_notes, *uncertain, *scaled, *required]
 
 
 def admitted_objects(
     case: Case, documents: Iterable[Document], *, strict: bool = False, merged: bool = False
 ) -> tuple[Cluster, tuple[Note, ...]]:
-    """What the manifests in *documents* would add to the cluster of *case*, and the notes on them.
+    """Return the objects that *documents* would add to the cluster of *case*, and the new notes on them.
 
-    They are read and admitted like manifests beside the input. An object that the cluster has already counts as a new
-    one, so that its manifest alone holds, unless both are to be *merged* as by ``kubectl apply``; a namespace that it
-    lacks counts as created before. *strict* is as for ``case_of``. Raises ScenarioError.
+    An object that already exists is treated as new, so only its manifest counts. With *merged*, the two are merged as
+    by ``kubectl apply``. Missing namespaces are assumed to be created first. *strict* is as for ``load_case``. Raises
+    ScenarioError.
     """
     manifests = _manifests(documents)
     new = {key for manifest in manifests if (key := identity_of(manifest))}
@@ -304,13 +358,13 @@ def admitted_objects(
     cluster = replace(cluster, nodes=case.cluster.nodes, partial_kinds=case.cluster.partial_kinds)
     cluster, assumptions = _with_assumptions(without_gated_fields(cluster, case.model, objects), objects)
     cluster = with_pod_security(cluster, case.model, objects)
-    known = {(note.subject, note.reason) for note in case.notes}
-    notes = tuple(note for note in (*cluster.notes, *assumptions) if (note.subject, note.reason) not in known)
+    known_notes = {(note.subject, note.reason) for note in case.notes}
+    notes = tuple(note for note in (*cluster.notes, *assumptions) if (note.subject, note.reason) not in known_notes)
     sources, keys = {manifest.source for manifest in manifests}, {key[1:] for key in new}
     claims = {claim.key for claim in case.cluster.claims}
     classes = {storage_class.name for storage_class in case.cluster.storage_classes}
 
-    def given(kind: str, objects: Iterable[Mapping[str, Any]]) -> tuple[Mapping[str, Any], ...]:
+    def select_new(kind: str, objects: Iterable[Mapping[str, Any]]) -> tuple[Mapping[str, Any], ...]:
         return tuple(obj for obj in objects if (kind, namespace_of(obj), name_of(obj)) in keys)
 
     added = Cluster(
@@ -321,9 +375,9 @@ def admitted_objects(
         pods=tuple(pod for pod in cluster.pods if pod.source in sources),
         claims=tuple(claim for claim in cluster.claims if claim.source in sources or claim.key not in claims),
         storage_classes=tuple(added for added in cluster.storage_classes if added.name not in classes),
-        pod_security={name: shown for name, shown in cluster.pod_security.items() if name in namespaces},
-        quotas=given("ResourceQuota", cluster.quotas),
-        limit_ranges=given("LimitRange", cluster.limit_ranges),
+        pod_security={name: security for name, security in cluster.pod_security.items() if name in namespaces},
+        quotas=select_new("ResourceQuota", cluster.quotas),
+        limit_ranges=select_new("LimitRange", cluster.limit_ranges),
         priority_classes=tuple(c for c in cluster.priority_classes if ("PriorityClass", "", c.name) in keys),
         services=tuple(replace(s, live=None) for s in cluster.services if ("Service", s.namespace, s.name) in keys),
         disruption_budgets=tuple(
@@ -343,7 +397,7 @@ def admitted_objects(
 
 
 def _manifests(documents: Iterable[Document]) -> list[Document]:
-    """*documents* as manifests: of an export without what servers, the scheduler and controllers among them made."""
+    """Convert live objects to manifests: strip server-set fields and ``nodeName``, and skip objects owned by others."""
     documents = list(documents)
     names = {key[1:] for document in documents if (key := identity_of(document))}
     manifests = []
@@ -365,7 +419,7 @@ def _namespace(name: str) -> Document:
 
 
 def _without_replicas(objects: Iterable[Document]) -> set[tuple[str, str, str]]:
-    """Kind, namespace and name of the workloads that do not say how many replicas they want."""
+    """Return the kind, namespace and name of each workload that omits ``replicas``."""
     keys = set()
     for value in (document.value for document in objects if document.kind in REPLACING_PODS):
         spec, metadata = value.get("spec"), value.get("metadata")
@@ -375,7 +429,7 @@ def _without_replicas(objects: Iterable[Document]) -> set[tuple[str, str, str]]:
 
 
 def _without_namespace(objects: Iterable[Document]) -> set[tuple[str, str, str]]:
-    """Kind, namespace default and name of the objects that do not say in which namespace they are."""
+    """Return the kind, ``"default"`` and name of each object that omits its namespace."""
     keys = set()
     for value in (document.value for document in objects):
         metadata = value.get("metadata") if isinstance(value, dict) else None
@@ -385,32 +439,32 @@ def _without_namespace(objects: Iterable[Document]) -> set[tuple[str, str, str]]
 
 
 def _model(inputs: Inputs, document: Document | None, question: Question) -> tuple[Model, tuple[Note, ...]]:
-    """The Model in *document* with what its cluster tells, and what was assumed."""
+    """Read the Model from *document*, or use the default, and complete it from the cluster. Return it with notes."""
     cluster = question.cluster
-    model, stated_fields, others = Model(), frozenset[str](), tuple[Note, ...]()
+    model, configured_fields, request_notes = Model(), frozenset[str](), tuple[Note, ...]()
     if document:
-        model, stated_fields = read_kind(document, "Model"), given_fields(document.value["spec"])
-    model, assumed = with_assumed(model, question, stated_fields)
+        model, configured_fields = read_kind(document, "Model"), given_fields(document.value["spec"])
+    model, assumed = with_assumed(model, question, configured_fields)
     if document:
         inputs.notes += notes_without_effect(document, model)
         with located(document):
             model = with_request_traces(model, document, inputs.digests)
-            model, others = without_other_requests(model)
+            model, request_notes = without_other_requests(model)
         inputs.notes += [wrong.note(document) for wrong in wrong_names(model, names_in(cluster, model))]
         inputs.notes += [*notes_on_idle_entries(model, cluster, document), *notes_on_repeated_entries(model, document)]
         inputs.notes += notes_on_waiting_users(model)
         inputs.notes += notes_on_usage(model, cluster.nodes, document)
-    others_needs = [needs for needs in inputs.needs if not (document and needs.source == document.source)]
-    model = with_needs(model, [*filter(None, [document]), *others_needs])
-    model, servers = with_servers(model, cluster)
-    return model, (*others, *assumed, *servers)
+    extra_dependencies = [needs for needs in inputs.needs if not (document and needs.source == document.source)]
+    model = with_needs(model, [*filter(None, [document]), *extra_dependencies])
+    model, control_plane_notes = with_servers(model, cluster)
+    return model, (*request_notes, *assumed, *control_plane_notes)
 
 
-def _placement(document: Document, cluster: Cluster, gone: Collection[str]) -> Placement | None:
-    """The Placement in *document*, None if it names a node that is *gone*; raises ScenarioError for an unknown one."""
+def _placement(document: Document, cluster: Cluster, removed_nodes: Collection[str]) -> Placement | None:
+    """Read the Placement, or return None if it names one of the *removed_nodes*. Other unknown names raise."""
     placement: Placement = read_kind(document, "Placement")
     missing = [*wrong_names(placement, names_in(cluster, Model()))]
-    for wrong in (wrong for wrong in missing if wrong.name not in gone):
+    for wrong in (wrong for wrong in missing if wrong.name not in removed_nodes):
         raise document.error(("spec", *wrong.path), wrong.problem)
     return None if missing else placement
 
@@ -422,7 +476,7 @@ def _with_nodes(cluster: Cluster, node_shapes: Sequence[str], policy: MissingNod
     """Add the nodes of *node_shapes*, and apply *policy* to pods whose nodes the input lacks."""
     added = nodes_of_shapes(items_of(node_shapes), {node.name for node in cluster.nodes})
     if added and cluster.nodes and any(pod.uid and not pod.node_name for pod in cluster.pods):
-        cluster = replace(cluster, applied_kinds=cluster.applied_kinds | {"Node"})  # what waits for room goes on
+        cluster = replace(cluster, applied_kinds=cluster.applied_kinds | {"Node"})  # so that Pending pods are retried
     cluster = replace(cluster, nodes=(*cluster.nodes, *added))
     if added:
         check_size(cluster, " on these nodes")
@@ -431,20 +485,20 @@ def _with_nodes(cluster: Cluster, node_shapes: Sequence[str], policy: MissingNod
 
 
 def _notes_on_capacity(cluster: Cluster) -> Iterator[Note]:
-    """A note for each class whose driver says where it has room for new volumes, if the input lacks that."""
+    """Yield a note for each class whose driver tracks capacity, if the input has no CSIStorageCapacity objects."""
     if cluster.csi_storage_capacities or "CSIStorageCapacity" in cluster.exported_kinds:
         return
     tracking = {driver.name for driver in cluster.csi_drivers if driver.storage_capacity}
     for storage_class in cluster.storage_classes:
         if storage_class.provisioner in tracking:
-            taken = f"storage capacity is assumed sufficient for new volumes of class {storage_class.name}"
-            yield unknown_without("CSIStorageCapacity", "CSIStorageCapacities", taken)
+            assumption = f"storage capacity is assumed sufficient for new volumes of class {storage_class.name}"
+            yield unknown_without("CSIStorageCapacity", "CSIStorageCapacities", assumption)
 
 
 def only_namespaces(cluster: Cluster) -> list[str]:
-    """The namespaces of all pods in the input, where it must lack those of others; empty where it need not.
+    """Return the namespaces that the input's pods are evidently limited to, or [] if they may be complete.
 
-    Each cluster has pods in kube-system.
+    Every cluster has pods in kube-system.
     """
     if cluster.exported_namespaces or cluster.has_all_pods:
         return sorted(cluster.exported_namespaces)
@@ -454,12 +508,12 @@ def only_namespaces(cluster: Cluster) -> list[str]:
 
 
 def _notes_on_pods(cluster: Cluster) -> list[Note]:
-    """What a snapshot of nodes cannot tell that has no pods, or those of some namespaces only."""
+    """Return a note if a snapshot with nodes has no pods, or pods of only some namespaces."""
     namespaces = only_namespaces(cluster)
     if "Node" in cluster.exported_kinds and "Pod" not in cluster.exported_kinds:
-        are_placed = cluster.lacks("Pod")  # those of the workloads that it has
-        taken = "their nodes are unknown, so placement is simulated" if are_placed else TAKEN_AS_FREE
-        return [unknown_without("Pod", "pods", taken)]
+        are_placed = cluster.lacks("Pod")  # the pods of its workloads
+        assumption = "their nodes are unknown, so placement is simulated" if are_placed else TAKEN_AS_FREE
+        return [unknown_without("Pod", "pods", assumption)]
     if cluster.taken_unix_s is None or not cluster.nodes or not namespaces:
         return []
     subject = f"pods outside {listed(namespaces, 3)}"
@@ -469,22 +523,22 @@ def _notes_on_pods(cluster: Cluster) -> list[Note]:
 # ---- scenario and scheduler ----------------------------------------------------------------------------------------
 
 
-def starting_at(scenario: Scenario, taken_unix_s: float | None, stated_fields: Collection[str] = ()) -> Scenario:
-    """*scenario* with the date and clock of its snapshot, as far as its file does not give them.
+def starting_at(scenario: Scenario, taken_unix_s: float | None, configured_fields: Collection[str] = ()) -> Scenario:
+    """Return *scenario* starting at the snapshot's date and time, unless *configured_fields* set them.
 
-    *taken_unix_s* is the time of the snapshot, None without one. A date without a clock begins at midnight.
+    *taken_unix_s* is None without a snapshot. A configured date without a clock starts at midnight.
     """
-    if taken_unix_s is None or "date" in stated_fields:
+    if taken_unix_s is None or "date" in configured_fields:
         return scenario
     taken = datetime.fromtimestamp(math.ceil(taken_unix_s), UTC)
-    clock = scenario.clock if "clock" in stated_fields else f"{taken:%H:%M:%S}"
+    clock = scenario.clock if "clock" in configured_fields else f"{taken:%H:%M:%S}"
     return dataclasses.replace(scenario, date=f"{taken:%Y-%m-%d}", clock=clock)
 
 
 def with_scheduler(
     path: str | Path, cluster: Cluster, digests: dict[str, str] | None = None
 ) -> tuple[Profile, Cluster]:
-    """The default scheduler's profile in a KubeSchedulerConfiguration file; what it cannot change is listed."""
+    """Read a KubeSchedulerConfiguration file. Return its default profile, and *cluster* with its unmodelled parts."""
     configuration = read_scheduler_configuration(path, digests)
-    listed = (*cluster.unmodelled, *configuration.unmodelled)
-    return configuration.profile(), dataclasses.replace(cluster, unmodelled=listed)
+    unmodelled = (*cluster.unmodelled, *configuration.unmodelled)
+    return configuration.profile(), dataclasses.replace(cluster, unmodelled=unmodelled)

@@ -1,4 +1,7 @@
-"""The documents of an input, read and sorted: the part of loading that needs the user's files."""
+"""The first half of loading: read and classify the user's files.
+
+The second half, ``case.build_case``, needs no files, so the workers of a study can run it on other machines.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -12,7 +15,7 @@ from gxsim.loader.scenario.scenario_files import ScenarioFiles
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reading:
-    """All that the user's *paths* lead to, with patches applied; ``overlays`` are among the objects of ``inputs``."""
+    """The patched documents that the user's ``paths`` lead to. ``overlays`` is a subset of ``inputs.objects``."""
 
     paths: tuple[str, ...]
     inputs: Inputs
@@ -25,14 +28,17 @@ class Reading:
 
 
 def read_paths(paths: Input | Sequence[Input], variables: Mapping[str, str] | None = None) -> Reading:
-    """What is in *paths* themselves; raises ScenarioError."""
+    """Read *paths* without following the file references of a Scenario. Raises ScenarioError."""
     inputs, paths = Inputs(variables or {}), items_of(paths)
     inputs.add(paths)
     return Reading(paths=tuple(map(str, paths)), inputs=inputs, scenario=inputs.chosen("Scenario"))
 
 
 def with_named_files(reading: Reading) -> Reading:
-    """*reading* with what its Scenario names, and with one document of each own kind; raises ScenarioError."""
+    """Read the files that the Scenario references, and choose the Model, Placement and scheduler configuration.
+
+    Raises ScenarioError.
+    """
     inputs, scenario = reading.inputs.copy(), reading.scenario
     files = ScenarioFiles(inputs, layers_of(scenario, inputs.digests) if scenario else ())
     overlays = files.add_objects()

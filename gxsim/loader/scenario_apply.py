@@ -1,4 +1,4 @@
-"""Manifests that an operator applies while a scenario runs, as the API server of its cluster would store them."""
+"""Load the manifests that a Scenario's ``apply`` operations use, as the cluster's API server would store them."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -20,44 +20,47 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.fault import Fault
 
 APPLY, DELETE_POLICY = ("Operation", "apply"), ("Operation", "delete-policy")
-AT_ONCE = (
-    Note(  # left to the plugin by "NetworkPolicy's impact on existing connections" in the Kubernetes documentation
-        category=ASSUMED,
-        subject="network policy changes",
-        reason="apply immediately, including to open connections; some plugins keep those open",
-    )
+AT_ONCE = Note(  # up to the plugin: "NetworkPolicy's impact on existing connections" in the Kubernetes docs
+    category=ASSUMED,
+    subject="network policy changes",
+    reason="apply immediately, including to open connections; some plugins keep those open",
 )
 
 
 def with_later_manifests(case: Case, variables: Mapping[str, str], *, strict: bool = False) -> Case:
-    """*case* with what the files that its faults apply make of its objects, each file by itself.
+    """Return *case* with ``later_manifests`` set: the admitted objects of each file that a fault applies.
 
-    Raises ScenarioError for a file that cannot be read, or with a change that a run does not follow; *strict* as for
-    ``case_of``.
+    Raises ScenarioError for an unreadable file or a change that a run cannot simulate. *strict* is as for
+    ``load_case``.
     """
     if case.document is None:
         return case
-    taken, notes, digests, names = dict[str, list[Document]](), list[Note](), dict(case.digests), dict(case.file_names)
+    accepted, notes, digests, names = (
+        dict[str, list[Document]](),
+        list[Note](),
+        dict(case.digests),
+        dict(case.file_names),
+    )
     for name in dict.fromkeys(_files(sorted(case.scenario.faults, key=attrgetter("at_s")))):
-        path, read_now = Path(case.document.file).parent / name, dict[str, str]()
+        path, file_digests = Path(case.document.file).parent / name, dict[str, str]()
         with named_in(case.document, "faults"):
-            documents = carried("manifests", path, partial(read, [path], read_now, variables, notes))
-        for file, digest in read_now.items():
+            documents = carried("manifests", path, partial(read, [path], file_digests, variables, notes))
+        for file, digest in file_digests.items():
             names[file] = f"{name}{file.removeprefix(str(path))}"
             digests[names[file]] = digest
-        taken[name], refused = _taken(_with_created(case, taken.values()), documents, strict=strict)
-        notes += refused
+        accepted[name], rejections = _taken(_with_created(case, accepted.values()), documents, strict=strict)
+        notes += rejections
     if any((fault.kind, fault.action) == DELETE_POLICY for fault in _with_steps(case.scenario.faults)):
         case = replace(case, notes=(*case.notes, AT_ONCE))
-    if not taken:
+    if not accepted:
         return case
     later = dict[str, Cluster]()
-    for name, documents in taken.items():
-        start = _with_classes(case, documents, taken.values())
+    for name, documents in accepted.items():
+        start = _with_classes(case, documents, accepted.values())
         later[name], admission = admitted_objects(start, documents, strict=strict, merged=True)
         later[name] = _without_known_namespaces(later[name], documents, [case.cluster, *list(later.values())[:-1]])
         notes += [note for note in admission if note.category == LEFT_OUT or note.subject.startswith(POD_SECURITY)]
-    notes += check_changes(case, {name: (taken[name], later[name]) for name in taken})
+    notes += check_changes(case, {name: (accepted[name], later[name]) for name in accepted})
     if AT_ONCE not in case.notes and any(objects.network_policies for objects in later.values()):
         notes.append(AT_ONCE)
     cluster = replace(case.cluster, later_manifests=later)
@@ -77,14 +80,16 @@ def _files(faults: Sequence[Fault]) -> Iterator[str]:
 
 
 def _without_known_namespaces(objects: Cluster, documents: Sequence[Document], before: Sequence[Cluster]) -> Cluster:
-    """*objects* without the namespaces that are there *before* and that *documents* only use: their labels stay."""
+    """Drop the namespaces that exist *before* and that *documents* use but do not define, so their labels stay."""
     described = {key[3] for key in map(identity_of, documents) if key and key[1] == "Namespace"}
     kept = {name for cluster in before for name in cluster.namespaces} - described
-    return replace(objects, namespaces={name: own for name, own in objects.namespaces.items() if name not in kept})
+    return replace(
+        objects, namespaces={name: labels for name, labels in objects.namespaces.items() if name not in kept}
+    )
 
 
 def _with_created(case: Case, earlier: Iterable[Sequence[Document]]) -> list[Document]:
-    """The objects of *case*, and those that the *earlier* files create."""
+    """Return the objects of *case* plus those that the *earlier* files create."""
     present = set(map(identity_of, case.objects))
     return [*case.objects, *(document for file in earlier for document in file if identity_of(document) not in present)]
 
@@ -92,22 +97,22 @@ def _with_created(case: Case, earlier: Iterable[Sequence[Document]]) -> list[Doc
 def _taken(
     present: Sequence[Document], documents: Sequence[Document], *, strict: bool
 ) -> tuple[list[Document], list[Note]]:
-    """*documents* without the updates of *present* objects that the API server refuses, and the notes on those."""
+    """Return *documents* without the updates to *present* objects that the API server rejects, and a note for each."""
     objects = [document for document in documents if isinstance(document.value, dict)]
-    refused = {row.document: row for row in refused_updates(present, [*present, *objects]).values()}
+    rejected = {update.document: update for update in refused_updates(present, [*present, *objects]).values()}
     notes = [
-        Note(category=LEFT_OUT, subject=row.subject, reason=row.why, source=document.source, first=True)
-        for document, row in refused.items()
+        Note(category=LEFT_OUT, subject=update.subject, reason=update.why, source=document.source, first=True)
+        for document, update in rejected.items()
     ]
     if strict:
         refuse_left_out(notes)
-    return [document for document in documents if document not in refused], notes
+    return [document for document in documents if document not in rejected], notes
 
 
 def _with_classes(case: Case, documents: Sequence[Document], files: Iterable[Sequence[Document]]) -> Case:
-    """*case* with the PriorityClasses of *files* that single pods among *documents* name.
+    """Return *case* with the PriorityClasses from other *files* that bare pods in *documents* name.
 
-    Whether they exist by the time of such a pod is judged in the run.
+    The run checks whether each class exists by the time its pod is created.
     """
     specs = (obj.get("spec") for obj in (document.value for document in documents) if _kind(obj) == "Pod")
     named = {str(spec.get("priorityClassName")) for spec in specs if isinstance(spec, dict)}

@@ -1,4 +1,7 @@
-"""Changes in the manifests of an ``apply`` that a run does not follow: refused, or listed where no verdict changes."""
+"""Check that a run can simulate the manifests of an ``apply`` operation.
+
+An unsupported change is an error if it could affect the result, and a note otherwise.
+"""
 
 import json
 from collections.abc import Container, Iterator, Mapping
@@ -26,12 +29,12 @@ from gxsim.model.k8s.webhook import NAMESPACE_LABEL, WEBHOOK_KINDS
 
 Object = dict[str, Any]
 
-# Those that are created or changed on the clock, but for the changes of ``_unfollowed_fields``.
+# Kinds that a run can create or update, except for the changes in ``_unsupported_field_changes``.
 FOLLOWED = (
     *(*WORKLOADS, "Pod", "PersistentVolumeClaim", "Namespace", "Service", "PodDisruptionBudget"),
     *("ResourceQuota", "LimitRange", "PriorityClass", AUTOSCALER),
 )
-# Those that decide where pods run, and that a run reads at its start only.
+# Kinds that affect placement but are read only at the start of a run.
 FIXED = ("Node", "PersistentVolume", "StorageClass", "CSINode", "CSIDriver", "CSIStorageCapacity", "RuntimeClass")
 ENDPOINTS = ("Endpoints", "EndpointSlice")
 NO_PART = "changes to this kind do not affect a run"
@@ -40,26 +43,29 @@ FIRST_WEBHOOKS = "webhook changes do not take effect during a run"
 
 
 def check_changes(case: Case, files: Mapping[str, tuple[list[Document], Cluster]]) -> Iterator[Note]:
-    """Notes on new or changed objects of kinds without a part in a run.
+    """Yield notes on new or changed objects whose kind a run ignores. Raise ScenarioError for unsupported changes.
 
-    *files* are the documents that the API server takes of each file, and what it stores of them. Raises ScenarioError
-    for a change that may matter and that a run does not follow.
+    *files* maps each file name to its accepted documents and the objects stored from them.
     """
     present = {identity_of(document): document.value for document in case.objects}
     clusters, peers = [case.cluster], {peer for ledger in case.model.ledgers for peer in ledger.peers}
     for documents, objects in files.values():
-        followed = {policy.source for policy in objects.network_policies if policy.tier != OF_PLUGIN}
+        simulated_policies = {policy.source for policy in objects.network_policies if policy.tier != OF_PLUGIN}
         for document in documents:
             key = identity_of(document)
             if key is None or not key[3] or leaves_as_it_is(document.value, present.get(key)):
                 continue
-            kind = key[1] if key[1] not in KINDS or kind_of(document.value) else ""  # empty: of another group
+            # "" if the kind is in another API group
+            kind = key[1] if key[1] not in KINDS or kind_of(document.value) else ""
             if what := _unfollowed(document.value, kind, present.get(key), case.cluster):
                 raise _refusal(document.source, subject_of(document), what)
-            is_named = kind in RBAC_KINDS or kind not in (*FOLLOWED, *NAMED_ONLY, *POLICIES)
-            if is_named and document.source not in followed:
+            is_ignored = kind in RBAC_KINDS or kind not in (*FOLLOWED, *NAMED_ONLY, *POLICIES)
+            if is_ignored and document.source not in simulated_policies:
                 subject, source = subject_of(document), document.source
-                reason = FIRST_WEBHOOKS if kind in WEBHOOK_KINDS else NOT_JUDGED if kind in RBAC_KINDS else NO_PART
+                if kind in WEBHOOK_KINDS:
+                    reason = FIRST_WEBHOOKS
+                else:
+                    reason = NOT_JUDGED if kind in RBAC_KINDS else NO_PART
                 yield Note(category=NOT_MODELLED, subject=subject, reason=reason, source=source, first=True)
             present.setdefault(key, document.value)
         for before in clusters:
@@ -75,7 +81,7 @@ def _refusal(source: str, subject: str, what: str) -> ScenarioError:
 
 
 def _unfollowed(obj: Object, kind: str, present: Object | None, cluster: Cluster) -> str:
-    """What a run does not follow of a new or changed object; empty where it is followed, or changes nothing."""
+    """Describe the change from *present* (None if new) to *obj* if a run cannot simulate it, or return ""."""
     if kind in FIXED:
         return f"a {'changed' if present else 'new'} {kind}"
     if kind == "Pod" and present:
@@ -90,14 +96,14 @@ def _unfollowed(obj: Object, kind: str, present: Object | None, cluster: Cluster
 
 
 def _is_of(endpoints: Object, service: Service) -> bool:
-    """Whether *endpoints* say which pods *service* has."""
+    """Return True if the Endpoints or EndpointSlice *endpoints* belongs to the selectorless *service*."""
     labels = endpoints["metadata"].get("labels")
     name = (isinstance(labels, dict) and labels.get("kubernetes.io/service-name")) or name_of(endpoints)
     return service.selector is None and service.key == f"{namespace_of(endpoints)}/{name}"
 
 
 def _is_awaited(obj: Object, cluster: Cluster) -> bool:
-    """Whether pods of *cluster* that name *obj* cannot be configured, or are refused for a reason that names it."""
+    """Return True if pods in *cluster* cannot start or are rejected, and their spec or error names *obj*."""
     namespace, name = namespace_of(obj), name_of(obj)
     waiting = (pod.template for pod in cluster.pods if pod.waiting == UNCONFIGURED)
     texts = [json.dumps(t.manifest.get("spec"), default=str) for t in waiting if t.namespace == namespace]
@@ -106,9 +112,9 @@ def _is_awaited(obj: Object, cluster: Cluster) -> bool:
 
 
 def _unfollowed_fields(before: Cluster, after: Cluster, peers: Container[str]) -> Iterator[tuple[str, str, str]]:
-    """Source, subject and change of each claim and Service that differs in a way that a run does not follow.
+    """Yield the source, subject and description of each PVC or Service change that a run cannot simulate.
 
-    *peers* are the Services of the peers of a ledger, whose pods are the same for the whole run.
+    *peers* are the Services of ledger peers, whose pods are fixed for the whole run.
     """
     claims = {claim.key: claim for claim in before.claims if not claim.assumed}
     for claim in after.claims:
@@ -130,7 +136,7 @@ def _unfollowed_fields(before: Cluster, after: Cluster, peers: Container[str]) -
 
 
 def _check_namespaces(clusters: list[Cluster], files: Mapping[str, tuple[list[Document], Cluster]]) -> None:
-    """Raise ScenarioError for other labels of a namespace where pods of *clusters* choose namespaces by labels."""
+    """Raise ScenarioError if Namespace labels change while any pod affinity uses a ``namespaceSelector``."""
     known = dict(clusters[0].namespaces)
     for documents, objects in files.values():
         for document in documents:
@@ -155,13 +161,13 @@ def _selects_namespaces(cluster: Cluster) -> bool:
 
 
 def leaves_as_it_is(manifest: Object, present: Object | None) -> bool:
-    """Whether *manifest* leaves the object *present* as it is, as most of a folder does when it is applied again.
+    """Return True if applying *manifest* does not change *present*, as when a folder is applied again.
 
-    A live object keeps what a manifest does not say; another manifest is replaced by it.
+    A live object keeps the fields that a manifest omits. An earlier manifest is replaced entirely.
     """
     if present is None or manifest == present:
         return present is not None
-    with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
+    with suppress(*READ_ERRORS):  # a malformed object is reported when it is parsed
         return _adds_nothing(manifest, present) and (is_live(present) or _adds_nothing(present, manifest))
     return False
 
@@ -178,7 +184,7 @@ def _adds_nothing(manifest: Object, present: Object) -> bool:
 
 
 def _is_part_of(manifest: object, present: object) -> bool:
-    """Whether all that *manifest* says is so in *present* already."""
+    """Return True if every field of *manifest* already has the same value in *present*."""
     if isinstance(manifest, dict) and isinstance(present, dict):
         return all(_is_part_of(value, present.get(name)) for name, value in manifest.items())
     if isinstance(manifest, list) and isinstance(present, list):

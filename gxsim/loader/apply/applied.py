@@ -1,7 +1,10 @@
-"""Manifests beside a snapshot: what they change of the workloads that run there, and what its pods tell of these."""
+"""Infer live workloads from their pods when a snapshot lacks the workload objects that manifests update.
+
+Also note the placement fields that admission is assumed to have added to those pods.
+"""
 
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL, Key, workload_key
@@ -10,14 +13,43 @@ from gxsim.model.k8s.cluster import REPLACING_PODS, Cluster, Workload
 from gxsim.model.k8s.pod import Pod
 from gxsim.util.units import listed
 
+
+def notes_on_additions(cluster: Cluster) -> Iterator[Note]:
+    """Yield a note for each workload whose running pods have placement fields that its manifest lacks.
+
+    Without the live workload, it is unknown whether admission added the fields or the manifest dropped them. Admission
+    is assumed, so no rollout starts.
+    """
+    manifests = [workload for workload in cluster.workloads if not workload.uid and workload.kind in REPLACING_PODS]
+    pods = defaultdict[str, list[Pod]](list)
+    for pod in cluster.pods if manifests else ():
+        if pod.uid and pod.owner is not None:
+            pods[pod.template.namespace].append(pod)
+    for workload in manifests:
+        if workload.selector is None or (workload.live and workload.live.template is not workload.template):
+            continue
+        selector = workload.selector
+        running_pod = next((pod for pod in pods[workload.namespace] if selector.matches(pod.template.labels)), None)
+        fields = workload.template.additions(running_pod.template) if running_pod else ()
+        if fields:
+            yield Note(
+                category=ASSUMED,
+                subject=f"{workload.kind} {workload.key}",
+                reason=f"its pods' {listed(fields)} are assumed to come from admission",
+                source=workload.source,
+                missing=(workload.kind,),
+            )
+
+
 OVER = ("Succeeded", "Failed")
 
 
-def with_shown_workloads(cluster: Cluster, unscaled: Collection[Key]) -> Cluster:
-    """*cluster* with the live workloads that only their pods show, where a manifest changes them.
+def with_shown_workloads(cluster: Cluster, without_replicas: Collection[Key]) -> Cluster:
+    """Return *cluster* with each manifest workload linked to the live workload that its pods imply.
 
-    Snapshots of nodes and pods alone have no other. *unscaled* are the manifests without ``replicas``: to apply them
-    leaves the number as it is, as with an autoscaler. Manifests of which the snapshot has no pod are ``added`` to it.
+    This is for snapshots that hold only nodes and pods. *without_replicas* has the keys of the manifests that omit
+    ``replicas``; applying those keeps the current pod count. A workload without pods in the snapshot is marked
+    ``added``.
     """
     manifests = [workload for workload in cluster.workloads if not workload.uid and workload.kind in REPLACING_PODS]
     if not manifests or not any(pod.uid for pod in cluster.pods):
@@ -28,36 +60,43 @@ def with_shown_workloads(cluster: Cluster, unscaled: Collection[Key]) -> Cluster
             workloads.append(workload)
             continue
         key = workload.full_key
-        shown = pods.get(key, [])
-        if shown and key in unscaled:
-            workload = replace(workload, replicas=len(shown))
-        workloads.append(_with_live(workload, shown) if shown else replace(workload, added=True))
+        live_pods = pods.get(key, [])
+        if live_pods and key in without_replicas:
+            workload = replace(workload, replicas=len(live_pods))
+        workloads.append(_with_live(workload, live_pods) if live_pods else replace(workload, added=True))
     return replace(cluster, workloads=tuple(workloads))
 
 
 def _with_live(workload: Workload, pods: Sequence[Pod]) -> Workload:
-    """*workload* beside the live one that *pods* show, unless both are the same."""
-    same = any(workload.template.runs_like(pod.template) for pod in pods)
+    """Return *workload* with ``live`` inferred from *pods*, or unchanged if they already match it."""
+    same_template = any(workload.template.runs_like(pod.template) for pod in pods)
     replicas = workload.replicas if workload.kind == "DaemonSet" else len(pods)
-    if same and replicas == workload.replicas:
+    if same_template and replicas == workload.replicas:
         return workload
     template = workload.template
-    if not same:
-        shown = pods[-1].template
-        labels = {name: value for name, value in shown.labels.items() if name not in (HASH_LABEL, REVISION_LABEL)}
-        template = replace(shown, labels=labels)
+    if not same_template:
+        running_template = pods[-1].template
+        labels = {
+            name: value for name, value in running_template.labels.items() if name not in (HASH_LABEL, REVISION_LABEL)
+        }
+        template = replace(running_template, labels=labels)
     return replace(workload, live=replace(workload, template=template, replicas=replicas))
 
 
-def new_in_default(cluster: Cluster, unplaced: Collection[Key]) -> list[Note]:
-    """A note for each new workload of namespace default whose kind and name the snapshot has in another namespace.
+def new_in_default(cluster: Cluster, without_namespace: Collection[Key]) -> list[Note]:
+    """Return a note for each new workload in ``default`` that the snapshot has in another namespace.
 
-    *unplaced* are the manifests without a namespace; kubectl apply without ``-n`` creates them in default as well.
+    *without_namespace* has the keys of the manifests that omit the namespace. ``kubectl apply`` without ``-n`` also
+    creates them in ``default``.
     """
-    new = [one for one in cluster.workloads if not one.uid and not one.live and one.full_key in unplaced]
+    new = [
+        workload
+        for workload in cluster.workloads
+        if not workload.uid and not workload.live and workload.full_key in without_namespace
+    ]
     if not new:
         return []
-    kinds = {kind for kind, _, _ in unplaced}
+    kinds = {kind for kind, _, _ in without_namespace}
     live = {workload.full_key for workload in cluster.workloads if workload.uid and workload.kind in kinds}
     parents = _parents(cluster)
     live |= {key for pod in cluster.pods if pod.uid and (key := _workload_key(pod, parents))}
@@ -74,7 +113,10 @@ def new_in_default(cluster: Cluster, unplaced: Collection[Key]) -> list[Note]:
 
 
 def _pods_by_workload(cluster: Cluster, workloads: Sequence[Workload]) -> dict[Key, list[Pod]]:
-    """Pods of the snapshot that neither ended nor terminate, by the one of *workloads* that they belong to."""
+    """Group the snapshot's pods by the key of their owner among *workloads*.
+
+    Finished and terminating pods are skipped.
+    """
     known = {workload.full_key for workload in workloads}
     parents = _parents(cluster)
     by_workload = defaultdict[Key, list[Pod]](list)
@@ -88,19 +130,19 @@ def _pods_by_workload(cluster: Cluster, workloads: Sequence[Workload]) -> dict[K
 
 
 def _parents(cluster: Cluster) -> dict[Key, Key | None]:
-    """The Deployment of each ReplicaSet."""
+    """Map the key of each ReplicaSet to that of its Deployment, or to None."""
     sets = [workload for workload in cluster.workloads if workload.kind == "ReplicaSet"]
     return {replica_set.full_key: _deployment(replica_set) for replica_set in sets}
 
 
 def _workload_key(pod: Pod, parents: Mapping[Key, Key | None]) -> Key | None:
-    """The workload that *pod* belongs to; None for a bare pod."""
+    """Return the key of the top-level workload of *pod*, or None for a bare pod."""
     owner = pod.owner_key
     return owner and workload_key(owner, pod.template.labels.get(HASH_LABEL, ""), parents)
 
 
 def _deployment(workload: Workload) -> Key | None:
-    """The Deployment that a ReplicaSet of the snapshot belongs to; None for anything else."""
+    """Return the key of the Deployment that owns a ReplicaSet, or None for any other workload."""
     if workload.kind != "ReplicaSet" or workload.owner is None or workload.owner.kind != "Deployment":
         return None
     return "Deployment", workload.namespace, workload.owner.name

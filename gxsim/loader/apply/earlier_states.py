@@ -1,8 +1,8 @@
-"""Whether a workload is as a server returned it, or was edited since: an untouched export is a state, no manifest.
+"""Tell an unedited export of a workload, which records a state, from an edited one, which is a manifest.
 
-Its status fits what it asks for. An edit changes the spec and leaves alone what a server counts: the generation goes up
-with each change of the spec (PrepareForUpdate in kubernetes pkg/registry/apps/deployment/strategy.go), the revision
-with each change of the template of pods.
+The status of an unedited export matches its spec. An edit changes the spec but not the server's counters. The
+generation increases with each spec change (PrepareForUpdate in kubernetes pkg/registry/apps/deployment/strategy.go),
+and the revision with each pod template change.
 """
 
 from collections.abc import Mapping
@@ -16,30 +16,34 @@ Object = Mapping[str, Any]
 
 
 def is_untouched(workload: Object) -> bool:
-    """Whether the status of *workload* fits its spec; False, too, where it does not say of which spec it is."""
+    """Return True if the status of *workload* matches its spec. Without ``observedGeneration`` the result is False."""
     spec, status = workload.get("spec") or {}, workload.get("status") or {}
     if not isinstance(spec, Mapping) or not isinstance(status, Mapping):
-        return False  # the object is refused where it is read
+        return False  # the object is rejected when it is parsed
     observed = status.get("observedGeneration")
     is_current = observed is not None and observed == workload["metadata"].get("generation")
     return is_current and ("replicas" not in spec or spec["replicas"] == (status.get("replicas") or 0))
 
 
 def is_earlier(workload: Object, other: Object) -> bool:
-    """Whether *workload* is an earlier state of *other*, or an earlier object of the same name."""
+    """Return True if *workload* is an unedited, earlier state of *other*, or an older object of the same name."""
     if workload["kind"] not in WITH_GENERATION or not is_untouched(workload):
         return False
-    one, two = workload["metadata"], other["metadata"]
-    if one.get("uid") != two.get("uid"):
-        return (epoch_s(one.get("creationTimestamp")) or 0.0) < (epoch_s(two.get("creationTimestamp")) or 0.0)
-    if one["generation"] >= (two.get("generation") or 0):
+    metadata, other_metadata = workload["metadata"], other["metadata"]
+    if metadata.get("uid") != other_metadata.get("uid"):
+        return (epoch_s(metadata.get("creationTimestamp")) or 0.0) < (
+            epoch_s(other_metadata.get("creationTimestamp")) or 0.0
+        )
+    if metadata["generation"] >= (other_metadata.get("generation") or 0):
         return False
     has_same_template = (workload.get("spec") or {}).get("template") == (other.get("spec") or {}).get("template")
     return has_same_template or _revision(workload) != _revision(other)
 
 
 def _revision(workload: Object) -> str:
-    """What a controller or server calls the template of *workload*; empty where nothing does."""
+    """Return the revision of the workload's pod template, or "" if it records none."""
     annotations, status = workload["metadata"].get("annotations") or {}, workload.get("status") or {}
-    named = ("deployment.kubernetes.io/revision", "deprecated.daemonset.template.generation")
-    return str(status.get("updateRevision") or next((annotations[name] for name in named if name in annotations), ""))
+    revision_keys = ("deployment.kubernetes.io/revision", "deprecated.daemonset.template.generation")
+    return str(
+        status.get("updateRevision") or next((annotations[name] for name in revision_keys if name in annotations), "")
+    )

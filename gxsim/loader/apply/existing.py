@@ -1,10 +1,10 @@
-"""The objects that exist already when an input is applied, as those of the old side of a change do for the new one."""
+"""Track the objects that exist before an input is applied, such as those on the old side of a diff."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-from gxsim.kube.apiserver.identity import Identity
+from gxsim.kube.apiserver.kinds import Identity
 from gxsim.loader.apply.hooks import retaining_tool
 from gxsim.loader.files.documents import Document, subject_of
 from gxsim.loader.objects.precedence import snapshot_files
@@ -15,9 +15,9 @@ _EXISTING: ContextVar[Mapping[Identity, Sequence[Document]]] = ContextVar("exist
 
 @contextmanager
 def applied_after(documents: Iterable[Document], notes: Iterable[Note]) -> Iterator[None]:
-    """Let the objects of *documents* exist for what is loaded within, but for those that *notes* leave out.
+    """Treat *documents* as already applied while loading in this context, except those that *notes* list as left out.
 
-    They keep their quota and their node ports, wherever the new ones stand in the files.
+    Existing objects keep their quota and node ports, regardless of where new objects appear in the files.
     """
     left_out = {note.subject for note in notes if note.category == LEFT_OUT}
     existing: dict[Identity, list[Document]] = {}
@@ -32,14 +32,17 @@ def applied_after(documents: Iterable[Document], notes: Iterable[Note]) -> Itera
 
 
 def existing_objects() -> frozenset[Identity]:
-    """Those of ``applied_after``; none outside it."""
+    """Return the identities of the objects passed to ``with_existing_objects``.
+
+    The set is empty outside that context.
+    """
     return frozenset(_EXISTING.get({}))
 
 
 def find_retained(documents: Sequence[Document], notes: list[Note]) -> list[Document]:
-    """Return the existing manifests that *documents* no longer have but that the deployment tool keeps.
+    """Return the existing manifests that are missing from *documents* but that the deployment tool keeps.
 
-    *notes* receives a note for each.
+    A note for each is appended to *notes*.
     """
     if not (existing := _EXISTING.get({})):
         return []
@@ -54,6 +57,7 @@ def find_retained(documents: Sequence[Document], notes: list[Note]) -> list[Docu
 
 
 def _manifests_among(documents: Sequence[Document]) -> dict[Identity, Document]:
+    """Index the documents that are neither live objects nor part of a snapshot file by identity."""
     objects = [document for document in documents if document.identity]
     snapshots = snapshot_files(objects) & {document.file for document in objects if document.is_live}
     manifests = (document for document in objects if not document.is_live and document.file not in snapshots)

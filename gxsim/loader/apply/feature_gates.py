@@ -1,4 +1,4 @@
-"""Fields of manifests that the cluster's API server drops, because their feature gate is off."""
+"""Drop the manifest fields whose feature gate is off on the cluster's API server."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -22,44 +22,44 @@ POD_LEVEL = "pod-level resources need a feature gate that is assumed off; set co
 
 
 def without_gated_fields(cluster: Cluster, model: Model, documents: Sequence[Document]) -> Cluster:
-    """*cluster* without the fields that the control plane of *model* does not have, and with a note for each.
+    """Return *cluster* without the fields that the Model's control plane does not support, with a note for each.
 
-    *documents* are those of its objects. Pod-level resources, and the fields that are not modelled, stay if an API
-    server returned an object with them: that shows that their gate is on.
+    *documents* are the cluster's source documents. Pod-level resources and unmodelled fields stay if a live object has
+    them, because that shows that their gate is on.
     """
     if not model.control_plane.pod_level_resources and not any(map(_has_pod_level, _stored_templates(cluster))):
         cluster = _without_pod_level(cluster)
     if not model.control_plane.max_unavailable_stateful_set:
-        several = [w for w in cluster.workloads if w.kind == "StatefulSet" and w.max_unavailable != 1]
-        notes = [_note(f"StatefulSet {workload.key}", MAX_UNAVAILABLE, workload.source) for workload in several]
+        affected = [w for w in cluster.workloads if w.kind == "StatefulSet" and w.max_unavailable != 1]
+        notes = [_note(f"StatefulSet {workload.key}", MAX_UNAVAILABLE, workload.source) for workload in affected]
         cluster = replace(cluster, notes=(*cluster.notes, *notes))
     return _without_unmodelled(_without_job_fields(cluster, model), model, documents)
 
 
 def _without_job_fields(cluster: Cluster, model: Model) -> Cluster:
-    """*cluster* without the fields of Jobs in manifests that its version does not have yet."""
-    known = release_of(model, cluster.nodes)
-    if known is UNNAMED:
+    """Drop the fields of Job manifests that the cluster's Kubernetes version does not have yet."""
+    cluster_release = release_of(model, cluster.nodes)
+    if cluster_release is UNNAMED:
         return cluster
     workloads, notes = list(cluster.workloads), list(cluster.notes)
-    for rule in (rule for rule in RULES if rule.name in JOB_FIELDS and not rule.applies(known.release)):
+    for rule in (rule for rule in RULES if rule.name in JOB_FIELDS and not rule.applies(cluster_release.release)):
         for row, workload in enumerate(workloads):
             if not workload.uid and (stored := JOB_FIELDS[rule.name](workload)) is not workload:
-                reason = f"{rule.name} needs a feature gate that is off by default; {known.reason}"
+                reason = f"{rule.name} needs a feature gate that is off by default; {cluster_release.reason}"
                 workloads[row] = stored
                 notes.append(_note(f"{workload.kind} {workload.key}", reason, workload.source))
     return replace(cluster, workloads=tuple(workloads), notes=tuple(notes))
 
 
 def _without_replacement_policy(job: Workload) -> Workload:
-    """With a podFailurePolicy only failed pods are replaced in every version."""
+    """Reset ``podReplacementPolicy``, unless a ``podFailurePolicy`` implies ``Failed``, as it does in every version."""
     policy = DEFAULTS["JobSpec"]["podReplacementPolicy"]
     is_same = job.pod_replacement_policy == policy or job.job_rules.failure_rules
     return job if is_same else replace(job, pod_replacement_policy=policy)
 
 
 def _without_limit_per_index(job: Workload) -> Workload:
-    """The Job keeps the ``backoffLimit`` that it got by default with the field, which is dropped after that."""
+    """Drop ``backoffLimitPerIndex``. Defaulting runs first, so the Job keeps the ``backoffLimit`` that it implied."""
     if job.job_rules.backoff_limit_per_index is None:
         return job
     return replace(job, job_rules=replace(job.job_rules, backoff_limit_per_index=None, max_failed_indexes=None))
@@ -77,30 +77,34 @@ JOB_FIELDS = {
 
 
 def _without_unmodelled(cluster: Cluster, model: Model, documents: Sequence[Document]) -> Cluster:
-    """*cluster* with the fields as without effect that would not be modelled if its version had them."""
-    known = release_of(model, cluster.nodes)
-    if known is UNNAMED:
+    """Change the notes on unmodelled fields to "no effect" if the cluster's version would drop those fields."""
+    cluster_release = release_of(model, cluster.nodes)
+    if cluster_release is UNNAMED:
         return cluster
     dropped: dict[Note, Note] = {}
-    for rule in (rule for rule in RULES if rule.fields and not rule.applies(known.release)):
+    for rule in (rule for rule in RULES if rule.fields and not rule.applies(cluster_release.release)):
         entries = [entry for entry in cluster.unmodelled if entry.field in rule.fields]
         sources = {entry.source for entry in entries}
         if entries and not any(
-            d.source in sources and isinstance(d.value, dict) and is_returned(d.value) for d in documents
+            document.source in sources and isinstance(document.value, dict) and is_returned(document.value)
+            for document in documents
         ):
-            reason = f"{rule.name} needs a feature gate that is off by default; {known.reason}"
+            reason = f"{rule.name} needs a feature gate that is off by default; {cluster_release.reason}"
             dropped |= {entry.note: replace(entry.note, category=NO_EFFECT, reason=reason) for entry in entries}
     if not dropped:
         return cluster
     unmodelled = tuple(entry for entry in cluster.unmodelled if entry.note not in dropped)
-    undistributed = {e.name for e in cluster.unmodelled if e.note in dropped and e.kind == "Service"}
-    services = tuple(replace(s, traffic_distribution="") if s.key in undistributed else s for s in cluster.services)
+    undistributed = {entry.name for entry in cluster.unmodelled if entry.note in dropped and entry.kind == "Service"}
+    services = tuple(
+        replace(service, traffic_distribution="") if service.key in undistributed else service
+        for service in cluster.services
+    )
     notes = tuple(dropped.get(note, note) for note in cluster.notes)
     return replace(cluster, services=services, unmodelled=unmodelled, notes=notes)
 
 
 def _stored_templates(cluster: Cluster) -> Iterator[PodTemplate]:
-    """The templates of the pods and workloads of a snapshot, as they are before manifests change them."""
+    """Yield the templates of the snapshot's pods and workloads, as they were before manifests were applied."""
     yield from (pod.template for pod in cluster.pods if pod.uid)
     yield from ((workload.live or workload).template for workload in cluster.workloads if workload.uid)
 
@@ -110,7 +114,7 @@ def _has_pod_level(template: PodTemplate) -> bool:
 
 
 def _without_pod_level(cluster: Cluster) -> Cluster:
-    """*cluster* without pod-level resources (dropDisabledPodLevelResources in kubernetes pkg/api/pod/util.go)."""
+    """Drop pod-level resources (dropDisabledPodLevelResources in kubernetes pkg/api/pod/util.go)."""
     notes = [
         *(_note(f"{w.kind} {w.key}", POD_LEVEL, w.source) for w in cluster.workloads if _has_pod_level(w.template)),
         *(_note(f"Pod {pod.key}", POD_LEVEL, pod.source) for pod in cluster.pods if _has_pod_level(pod.template)),
@@ -126,7 +130,7 @@ def _without_pod_level(cluster: Cluster) -> Cluster:
 
 
 def _stored_workload(workload: Workload) -> Workload:
-    """*workload* without pod-level resources; if its manifest changes nothing else of its pods, they stay."""
+    """Drop the workload's pod-level resources. If they were the only template change, no rollout starts."""
     template, live = _stored(workload.template), workload.live
     if live is None or live.template.manifest != template.manifest:
         return replace(workload, template=template)

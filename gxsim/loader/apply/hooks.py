@@ -3,10 +3,10 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-# helm.sh/docs/topics/charts_hooks ("before-hook-creation" is the default policy of deletion),
+# helm.sh/docs/topics/charts_hooks ("before-hook-creation" is the default deletion policy),
 # argo-cd.readthedocs.io/en/stable/user-guide/resource_hooks.
 HOOKS = {"helm.sh/hook": "Helm", "argocd.argoproj.io/hook": "Argo CD"}
-NAMED_ANEW = "gxsim/named-anew"  # gxsim's own annotation of a chart's Job whose name is another in each release
+NAMED_ANEW = "gxsim/named-anew"  # gxsim's annotation for a chart's Job whose name changes with every release
 _SYNC_OPTIONS = "argocd.argoproj.io/sync-options"  # argo-cd.readthedocs.io/en/stable/user-guide/sync-options
 _FORCE = "kustomize.toolkit.fluxcd.io/force"  # label or annotation; fluxcd.io/flux/components/kustomize/kustomizations
 _PRUNE = "kustomize.toolkit.fluxcd.io/prune"  # likewise
@@ -15,7 +15,10 @@ _TRACKING_ID = "argocd.argoproj.io/tracking-id"
 
 
 def remaking_tool(manifest: Mapping[str, Any]) -> str:
-    """The tool that deletes the object of *manifest* and creates it again, so that no field is immutable; else ""."""
+    """Return the tool that updates this object by deleting and recreating it, or "".
+
+    Immutability then does not apply.
+    """
     annotations, labels = (_mapping(_mapping(manifest, "metadata"), name) for name in ("annotations", "labels"))
     if {"Replace=true", "Force=true"} <= _sync_options(annotations):
         return "Argo CD"

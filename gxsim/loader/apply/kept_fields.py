@@ -1,31 +1,35 @@
-"""Fields that a live object keeps although its manifest lacks them, as nothing tells who set them."""
+"""Report fields that a live object keeps although its manifest omits them.
+
+Webhooks and operators also write to live objects, and a snapshot rarely includes Helm's last release. Without a record
+of who set a field, gxsim keeps it and says so.
+"""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from gxsim.kube.apiserver.apply import significant
 from gxsim.kube.apiserver.defaulting import default_fields
-from gxsim.kube.apiserver.equality import significant
 from gxsim.kube.apiserver.merge import last_applied
 from gxsim.model.k8s.cluster import REPLACING_PODS
 from gxsim.util.units import listed
 
 Object = Mapping[str, Any]
 
-# Fields of a pod's spec that decide on which nodes it can run, and that no server sets by itself.
+# Pod spec fields that decide where a pod can run and that the API server never defaults.
 _PLACING = (
     *("nodeName", "nodeSelector", "affinity", "tolerations", "topologySpreadConstraints"),
     *("priorityClassName", "runtimeClassName", "hostNetwork"),
 )
-# Sources of volumes whose data, or the path they need, only some nodes have.
+# Volume sources whose data or path exists only on some nodes.
 _OF_SOME_NODES = ("persistentVolumeClaim", "ephemeral", "hostPath")
 
 
 def kept_fields(live: Object, manifest: Object, after: Object, *, autoscaled: bool) -> str:
-    """What to say where *after*, made of *live* and *manifest*, has fields of *live* that Helm may remove; else "".
+    """Describe the fields of *live* that survive applying *manifest* but that Helm might remove. Return "" if none do.
 
-    Only those count that decide how many pods a workload has or where they run. ``kubectl apply`` removes what it
-    applied before; ``helm upgrade`` what the last release had (``createPatch`` in helm pkg/kube/client.go), which the
-    object tells by ``managedFields`` alone. The replicas of an *autoscaled* workload are its autoscaler's.
+    *after* is the merged object. Only fields that affect the replica count or placement are reported, and replicas are
+    ignored if the workload is *autoscaled*. ``kubectl apply`` removes what it applied before. ``helm upgrade`` removes
+    what the last release had (``createPatch`` in helm pkg/kube/client.go), which only ``managedFields`` reveal.
     """
     if live["kind"] not in REPLACING_PODS or last_applied(live) is not None:
         return ""
@@ -49,7 +53,7 @@ def _pod_spec(spec: Object) -> Object:
 
 
 def _kept_of_pods(manifest: Object, after: Object) -> Iterator[str]:
-    """The fields of a pod's spec that *after* has beyond those of *manifest*."""
+    """Yield the placement fields, containers and volumes that the pod spec *after* has beyond *manifest*."""
     yield from (name for name in _PLACING if after.get(name) != manifest.get(name))
     for field in ("initContainers", "containers"):
         known = {container.get("name"): container for container in manifest.get(field) or ()}

@@ -1,6 +1,8 @@
-"""Manifests into a Cluster: what an API server would hold after ``kubectl apply``, or held when a snapshot was taken.
+"""Build a Cluster from documents: the objects that an API server would hold after ``kubectl apply``.
 
-Only what cannot be read is refused. An object that an API server would refuse is left out alone, and a note says so.
+Objects are validated one by one, so that one bad object does not hide a cluster. An object that the server would reject
+is left out with a note. An error is raised only if leaving it out would make the answer wrong, as for an unreadable
+Node. Live objects are not validated again, because their own server already admitted them.
 """
 
 import hashlib
@@ -27,8 +29,7 @@ from gxsim.kube.apiserver.apply import refused_changes
 from gxsim.kube.apiserver.decoding import readable, undecodable
 from gxsim.kube.apiserver.defaulting import default, default_fields
 from gxsim.kube.apiserver.field_errors import FORBIDDEN, UNDECODABLE, Violation
-from gxsim.kube.apiserver.identity import Identity
-from gxsim.kube.apiserver.kinds import KINDS, kind_of, mistaken_kind
+from gxsim.kube.apiserver.kinds import KINDS, Identity, kind_of, mistaken_kind
 from gxsim.kube.apiserver.merge import last_applied
 from gxsim.kube.apiserver.pod_references import ACCOUNT
 from gxsim.kube.apiserver.pod_security import label_violations
@@ -68,11 +69,12 @@ from gxsim.model.k8s.snapshot_header import UNKNOWN_KIND, Origin
 Object = dict[str, Any]
 Applied = dict[Identity, tuple[Document, Object]]
 
-# What defaults other objects: judged first, so that a broken one has no part in it.
+# These kinds supply defaults to other objects. They are validated first, so that an invalid one supplies none.
 _CONTEXT_KINDS = ("StorageClass", "PriorityClass", "RuntimeClass", "IngressClass", "LimitRange")
 _RUNNING_KINDS = (*WORKLOADS, "Pod")
 _ACCESS_KINDS = frozenset({*RBAC_KINDS, ACCOUNT, "CustomResourceDefinition"})
-# Of annotations and labels: helm pkg/action/validate.go, argo-cd common/common.go, fluxcd.io/flux/components/kustomize.
+# Annotation and label prefixes: helm pkg/action/validate.go, argo-cd common/common.go,
+# fluxcd.io/flux/components/kustomize.
 _TOOLS = ("meta.helm.sh/", "argocd.argoproj.io/", "kustomize.toolkit.fluxcd.io/", "helm.toolkit.fluxcd.io/")
 # The letters that an API server appends to a generateName (k8s.io/apimachinery/pkg/util/rand).
 _SUFFIX_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
@@ -85,24 +87,25 @@ def cluster_of(
     strict: bool = False,
     allow_all_rejected: bool = False,
 ) -> Cluster:
-    """The Cluster that the manifests in *documents* describe, defaulted as an API server does it.
+    """Build the Cluster that *documents* describe, with the API server's defaults applied.
 
-    An object that is given twice counts as applied twice: the later one holds; *overlays* are applied last, on purpose.
-    What an API server would refuse is left out and noted; *strict* raises it as a ScenarioError with file, line and
-    path, as does everywhere a Node that cannot be read. An input without a valid object raises too, unless
+    If an object is given twice, the later one wins and a note says so. *overlays* are applied last, without such a
+    note. Objects that the server would reject are left out with a note. With *strict*, they raise a ScenarioError with
+    file, line and path, as an unreadable Node always does. An input without a valid object also raises, unless
     *allow_all_rejected* is set.
     """
-    documents, overlays, known = list(documents), list(overlays), results_of("cluster")
+    documents, overlays, cached = list(documents), list(overlays), results_of("cluster")
     flaws = Flaws(strict=strict, allow_all_rejected=allow_all_rejected)
-    if known is None:
+    if cached is None:
         return _new_cluster(documents, overlays, flaws)
     key = tuple(manifests_last(documents)), tuple(overlays), strict, allow_all_rejected
-    if key not in known:
-        known[key] = _new_cluster(documents, overlays, flaws)
-    return cast(Cluster, known[key])
+    if key not in cached:
+        cached[key] = _new_cluster(documents, overlays, flaws)
+    return cast(Cluster, cached[key])
 
 
 def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Flaws) -> Cluster:
+    """Merge, admit and convert the documents. Notes and rejections are collected in *flaws*."""
     replaced: Applied = {}
     metrics = list(filter(is_metrics, documents))
     documents = list(filterfalse(is_metrics, documents)) if metrics else documents
@@ -136,37 +139,41 @@ def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Fla
                     context = replace(context, taken_node_ports=context.taken_node_ports | ports)
         if defaulting:
             classes = [obj for obj in stored.values() if obj["kind"] == "PriorityClass"]
-            shown = shown_priority_classes([obj for _, obj in applied.values()], classes)
-            context = with_tolerations(context_of([*stored.values(), *shown]), flags)
+            inferred_classes = shown_priority_classes([obj for _, obj in applied.values()], classes)
+            context = with_tolerations(context_of([*stored.values(), *inferred_classes]), flags)
             context = replace(
                 context,
                 taken_node_ports=_taken_node_ports(applied),
                 tolerates_extended_resources=tolerates_extended_resources(obj for _, obj in servers),
             )
     _refuse_over_quota(written, replaced, stored, flaws)
-    runs = [
+    pod_sources = [
         key
         for key, obj in stored.items()
         if (key[1] in WORKLOADS or (key[1] == "Pod" and key in written)) and _is_modelled(obj)
     ]
-    new = [key for key in runs if key in replaced or (key in written and not is_returned(applied[key][1]))]
+    new = [key for key in pod_sources if key in replaced or (key in written and not is_returned(applied[key][1]))]
     before, origins = applied | replaced, _origins(applied)
-    ran = [obj for document, obj in before.values() if document.is_live and document.kind in _RUNNING_KINDS]
+    live_pod_sources = [
+        obj for document, obj in before.values() if document.is_live and document.kind in _RUNNING_KINDS
+    ]
     exported = _exported_kinds(before)
     runtime_classes = frozenset(map(name_of, context.runtime_classes)) if "RuntimeClass" in exported else None
     if runtime_classes is None:
-        flaws.notes += assumed_runtime_classes([stored[key] for key in new], context, ran)
+        flaws.notes += assumed_runtime_classes([stored[key] for key in new], context, live_pod_sources)
     flaws.notes += notes_on_feature_gates(servers)
-    refusals = {
-        key: why
+    denials = {
+        key: denial
         for key in new
-        if (why := refusal_of_stated(applied[key][1], context, beside_live=bool(ran)))
+        if (denial := refusal_of_stated(applied[key][1], context, beside_live=bool(live_pod_sources)))
         and (key not in replaced or _pod_template(applied[key][1]) != _pod_template(replaced[key][1]))
     }
-    flaws.notes += notes_on_stated_priorities((applied[k] for k in runs if k not in refusals), context, refused=False)
-    flaws.notes += notes_on_stated_priorities((applied[k] for k in refusals if k[1] != "Pod"), context, refused=True)
-    for key in [key for key in refusals if key[1] == "Pod"]:
-        flaws.refuse(applied[key][0], [Violation("", refusals[key].problem, FORBIDDEN)])
+    flaws.notes += notes_on_stated_priorities(
+        (applied[k] for k in pod_sources if k not in denials), context, refused=False
+    )
+    flaws.notes += notes_on_stated_priorities((applied[k] for k in denials if k[1] != "Pod"), context, refused=True)
+    for key in [key for key in denials if key[1] == "Pod"]:
+        flaws.refuse(applied[key][0], [Violation("", denials[key].problem, FORBIDDEN)])
         del stored[key]
     objects = [(document, stored[key]) for key, (document, _) in applied.items() if key in stored]
     for index, daemon_set, note in service_lb([obj for _, obj in objects]):
@@ -178,7 +185,7 @@ def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Fla
         flaws.refuse(document, _unreadable(_without_written(obj), error), needed=obj["kind"] == "Node")
 
     result = cluster([(obj, document.source) for document, obj in objects], leave_out)
-    result = _with_refusals(result, refusals)
+    result = _with_refusals(result, denials)
     check_size(result)
     result = with_metrics(result, metrics, flaws)
     flaws.check_rest(len(objects))
@@ -199,7 +206,7 @@ def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Fla
             for _, obj in objects
             if obj["kind"] == "Namespace" and obj["metadata"].get("deletionTimestamp")
         ),
-        not_listed={kind: why for origin in origins for kind, why in origin.not_listed.items()},
+        not_listed={kind: reason for origin in origins for kind, reason in origin.not_listed.items()},
         applied_kinds=_applied_kinds(applied, written, replaced),
         exported_namespaces=_exported_namespaces(applied),
         has_all_pods=any("Pod" in origin.kinds and not origin.namespace for origin in origins),
@@ -208,24 +215,25 @@ def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Fla
 
 
 def _written(applied: Applied, replaced: Applied) -> Applied:
-    """The objects of *applied* that manifests add or change; all others are as a server returned them."""
+    """Return the entries of *applied* that a manifest adds or changes. All others are live objects."""
     return {key: entry for key, entry in applied.items() if not entry[0].is_live or (replaced and key in replaced)}
 
 
-def _with_refusals(read: Cluster, refusals: dict[Identity, Denial]) -> Cluster:
-    """*read*, in which the templates of workloads say why admission refuses their pods."""
-    reasons = {key[1:]: why for key, why in refusals.items()}
-    workloads = (
-        replace(one, template=replace(one.template, refusal=reasons[one.full_key])) if one.full_key in reasons else one
-        for one in read.workloads
-    )
-    return replace(read, workloads=tuple(workloads))
+def _with_refusals(loaded: Cluster, denials: dict[Identity, Denial]) -> Cluster:
+    """Return the cluster with each admission denial recorded on its workload's pod template."""
+    reasons = {key[1:]: denial for key, denial in denials.items()}
+    workloads = []
+    for owner in loaded.workloads:
+        if owner.full_key in reasons:
+            owner = replace(owner, template=replace(owner.template, refusal=reasons[owner.full_key]))
+        workloads.append(owner)
+    return replace(loaded, workloads=tuple(workloads))
 
 
 def _exported_kinds(objects: Applied) -> frozenset[str]:
-    """The kinds that a snapshot among *objects* has, and those of which it says that the cluster has none.
+    """Return the kinds that the snapshots cover, including those of which they record that none exist.
 
-    All that is in one file with an object that has been in a cluster counts: it may lack what only a server writes.
+    Every object in a file with a live object counts as exported, because its server-set fields may have been stripped.
     """
     files = {document.file for document, obj in objects.values() if document.is_live or _has_existed(obj)}
     origins = _origins(objects)
@@ -235,36 +243,36 @@ def _exported_kinds(objects: Applied) -> frozenset[str]:
 
 
 def _exported_namespaces(objects: Applied) -> frozenset[str]:
-    """The namespaces that the snapshots with pods were limited to; empty where one was not, or does not say so."""
+    """Return the namespaces that the pod snapshots were limited to. Empty means unlimited or unknown."""
     origins = (document.origin for document, _ in objects.values() if document.kind == "Pod")
     names = frozenset(origin.namespace if origin else "" for origin in origins)
     return frozenset() if "" in names else names
 
 
 def _origins(objects: Applied) -> list[Origin]:
-    """What the snapshots among *objects* say of themselves."""
+    """Return the distinct headers of the snapshots that *objects* came from."""
     return list({id(document.origin): document.origin for document, _ in objects.values() if document.origin}.values())
 
 
 def _applied_kinds(applied: Applied, written: Applied, replaced: Applied) -> frozenset[str]:
-    """The kinds of objects that manifests add to a snapshot or change in it."""
+    """Return the kinds that manifests add to a snapshot or change in it. The set is empty without a snapshot."""
     if not any(is_live(obj) for _, obj in applied.values()):
         return frozenset()
     return frozenset(key[1] for key, (_, obj) in written.items() if key in replaced or not _has_existed(obj))
 
 
 def _has_existed(obj: Object) -> bool:
-    """Whether *obj* has been in a cluster, although what only a server writes may have been removed."""
-    metadata = obj.get("metadata")  # of a tool's own file it may be anything
+    """Return True if *obj* came from a cluster, even if its uid and resourceVersion were stripped."""
+    metadata = obj.get("metadata")  # may be of any type in another tool's file
     return isinstance(metadata, dict) and (is_returned(obj) or bool(metadata.get("creationTimestamp")))
 
 
 def _with_live(
     cluster: Cluster, replaced: Applied, stored: Mapping[Identity, Object], context: AdmissionContext
 ) -> Cluster:
-    """*cluster* with the workloads and Services as the snapshot has them beside those that manifests make of them.
+    """Link each workload and Service that a manifest changed to its snapshot version, and record new node taints.
 
-    Both are admitted in the same way, so that what a server or a webhook adds to pods is no change.
+    Both versions go through the same admission, so fields that admission adds do not count as changes.
     """
     live: dict[tuple[str, str, str], tuple[Workload, bool]] = {}
     for key, (document, before) in replaced.items():
@@ -278,10 +286,10 @@ def _with_live(
             live[key[1:]] = workload(old, document.source), same_pods
     workloads = []
     for new in cluster.workloads:
-        known, same_pods = live.get(new.full_key, (None, False))
-        if known and same_pods:
-            known = replace(known, template=new.template)
-        workloads.append(replace(new, live=known) if known else new)
+        live_workload, same_pods = live.get(new.full_key, (None, False))
+        if live_workload and same_pods:
+            live_workload = replace(live_workload, template=new.template)
+        workloads.append(replace(new, live=live_workload) if live_workload else new)
     others = [
         (old, document.source)
         for key, (document, before) in replaced.items()
@@ -297,35 +305,35 @@ def _with_live(
 def _changed(
     live: tuple[Document, Object], document: Document, manifest: Object, flaws: Flaws, *, autoscaled: bool
 ) -> tuple[Document, Object]:
-    """What a server holds once *manifest* is applied to the *live* object of a snapshot: *live* where nothing changes.
+    """Apply *manifest* to the *live* object and return the stored entry, which is *live* itself if nothing changes.
 
-    A manifest that has changed nothing and needed no note is not applied to the same object again.
+    A no-op without notes is cached, so it is not applied to the same object again.
     """
-    known = results_of("unchanged")
-    key, notes = (id(live[1]), id(manifest), autoscaled), len(flaws.notes)
-    if known and key in known:
+    no_ops = results_of("unchanged")
+    key, note_count = (id(live[1]), id(manifest), autoscaled), len(flaws.notes)
+    if no_ops and key in no_ops:
         return live
     result = _newly_changed(live, document, manifest, flaws, autoscaled=autoscaled)
-    if known is not None and result is live and len(flaws.notes) == notes:
-        known[key] = live[1], manifest  # so that no other objects get their ids
+    if no_ops is not None and result is live and len(flaws.notes) == note_count:
+        no_ops[key] = live[1], manifest  # keep both alive so that their ids are not reused
     return result
 
 
 def _newly_changed(
     live: tuple[Document, Object], document: Document, manifest: Object, flaws: Flaws, *, autoscaled: bool
 ) -> tuple[Document, Object]:
-    """The object that *manifest* makes of the *live* one, or *live* itself.
+    """Merge *manifest* into the *live* object. Return *live* itself if nothing changes or the update is rejected.
 
-    So it is where a server refuses the change, which is noted. For ``kubectl apply`` it refuses unknown fields, too,
-    but for those that the live object has: ``--validate=strict`` is the default (AddValidateFlags in kubectl
-    pkg/cmd/util/helpers.go). What it refuses only together with the rest of a live workload holds as it is written
-    where a tool manages the object that removes the rest, such as Helm, and the object does not say what was applied.
+    Unknown fields cause a rejection unless the live object has them too, because ``--validate=strict`` is the default
+    (AddValidateFlags in kubectl pkg/cmd/util/helpers.go). A manifest may be invalid only in combination with leftover
+    live fields. It is then taken as written if a tool such as Helm manages the workload and there is no last-applied
+    record, because the tool removes those fields.
     """
     if kind_of(live[1]) is None:
         return document, manifest
-    before, newer = readable(live[1])
+    before, live_unknown = readable(live[1])
     if problems := undecodable(manifest):
-        known_fields, unknown = {field.path for field in newer}, readable(manifest)[1]
+        known_fields, unknown = {field.path for field in live_unknown}, readable(manifest)[1]
         problems = [field for field in unknown if field.path not in known_fields and before["kind"] != "Node"]
         if not problems:
             manifest, problems = _readable(document, manifest, flaws)
@@ -334,10 +342,14 @@ def _newly_changed(
         if after == before:
             _note_kept(document, kept_fields(before, manifest, after, autoscaled=autoscaled), flaws)
             return live
-        known = {violation.path for violation in _admitted(before, AdmissionContext())[1]}
-        problems = [violation for violation in _admitted(after, AdmissionContext())[1] if violation.path not in known]
-        alone = before["kind"] in WORKLOADS and last_applied(before) is None and _is_managed(before)
-        if problems and alone and not _admitted(manifest, AdmissionContext())[1]:
+        old_problem_paths = {violation.path for violation in _admitted(before, AdmissionContext())[1]}
+        problems = [
+            violation
+            for violation in _admitted(after, AdmissionContext())[1]
+            if violation.path not in old_problem_paths
+        ]
+        replaces_spec = before["kind"] in WORKLOADS and last_applied(before) is None and _is_managed(before)
+        if problems and replaces_spec and not _admitted(manifest, AdmissionContext())[1]:
             problems, after = [], {**after, "spec": default_fields(manifest)["spec"]}
         if not remaking_tool(manifest):
             problems = problems or refused_changes(before, after)
@@ -360,7 +372,7 @@ def _note_kept(document: Document, reason: str, flaws: Flaws, code: NoteCode | N
 
 
 def _is_managed(live: Object) -> bool:
-    """Whether a tool manages *live* that knows itself what it applied before."""
+    """Return True if Helm, Argo CD or Flux manages *live*. These keep their own record of what they applied."""
     metadata = live["metadata"]
     return any(
         name.startswith(_TOOLS) for name in (*(metadata.get("annotations") or ()), *(metadata.get("labels") or ()))
@@ -368,10 +380,10 @@ def _is_managed(live: Object) -> bool:
 
 
 def _is_accepted(document: Document, obj: Object, namespace: str, namespaces: Collection[str], flaws: Flaws) -> bool:
-    """Whether ``kubectl apply`` creates an object that a running cluster does not have.
+    """Return True if ``kubectl apply`` would create *obj* in a running cluster; otherwise record the rejection.
 
-    It refuses unknown fields, and what belongs to none of the *namespaces*, if these are all: each cluster has
-    kube-system.
+    Unknown fields and missing namespaces are rejected. *namespaces* counts as complete only if it includes kube-system,
+    which every cluster has.
     """
     if is_live(obj) or obj["kind"] == "Node":
         return True
@@ -385,7 +397,7 @@ def _is_accepted(document: Document, obj: Object, namespace: str, namespaces: Co
 
 
 def _refuse_over_quota(written: Applied, replaced: Applied, stored: dict[Identity, Object], flaws: Flaws) -> None:
-    """Leave out of *stored* the objects of manifests that a quota refuses."""
+    """Remove the new objects that exceed a ResourceQuota from *stored*, and record the rejections."""
     if not any(key[1] == "ResourceQuota" for key in stored):
         return
     created = written.keys() - existing_objects() - replaced.keys()
@@ -397,7 +409,7 @@ def _refuse_over_quota(written: Applied, replaced: Applied, stored: dict[Identit
 
 
 def _pod_template(obj: Object) -> tuple[Any, ...]:
-    """Labels, annotations and spec of the pods of a workload."""
+    """Return the labels, annotations and spec of a workload's pod template."""
     template = obj["spec"].get("template") or {}
     metadata = template.get("metadata") or {}
     return metadata.get("labels") or {}, metadata.get("annotations") or {}, template.get("spec")
@@ -406,9 +418,9 @@ def _pod_template(obj: Object) -> tuple[Any, ...]:
 def _applied(
     documents: list[Document], overlays: list[Document], flaws: Flaws, replaced: Applied
 ) -> dict[Identity, tuple[Document, Object]]:
-    """One object for each identity, in the order of first appearance, in today's version and with a name.
+    """Return the last object for each identity, in order of first appearance, named and in its current API version.
 
-    *replaced* receives the objects of a snapshot for which there is a manifest.
+    Live objects that a manifest supersedes are added to *replaced*.
     """
     objects: Applied = {}
     converted: dict[tuple[str, str], list[Document]] = defaultdict(list)
@@ -444,7 +456,10 @@ def _applied(
 
 
 def _is_object(document: Document, documents: Sequence[Document], flaws: Flaws) -> bool:
-    """Whether *document* is an object that may be read; what it is otherwise is noted, or raised if it matters."""
+    """Return True if *document* is a Kubernetes object.
+
+    Otherwise note why not, or raise if the answer depends on it.
+    """
     value = document.value
     if isinstance(value, str) and document.named:
         siblings = (other for other in documents if other.file == document.file)
@@ -472,34 +487,35 @@ def _is_object(document: Document, documents: Sequence[Document], flaws: Flaws) 
     version, kind = str(version), str(kind)
     if version.startswith("gxsim/"):
         raise document.error(("kind",), f"a gxsim {kind} is not a manifest; reference it from the scenario instead")
-    listed = kind.capitalize() if kind.lower() == "list" else kind
-    if listed.endswith("List") and listed.removesuffix("List") in ("", *KINDS, *READERS):
-        if listed != kind:
-            raise document.error(("kind",), f"unknown kind {kind!r}; did you mean {listed!r}?")
+    list_kind = kind.capitalize() if kind.lower() == "list" else kind
+    if list_kind.endswith("List") and list_kind.removesuffix("List") in ("", *KINDS, *READERS):
+        if list_kind != kind:
+            raise document.error(("kind",), f"unknown kind {kind!r}; did you mean {list_kind!r}?")
         if value.get("items", 0) in (None, []):
-            return False  # an empty list, such as `kubectl get` gives where there is nothing
+            return False  # an empty list, as `kubectl get` prints when it finds nothing
         raise document.error(("items",), f"expected a list of items in the {kind}{_meant_items(value)}")
-    meant = mistaken_kind(version, kind)
-    if meant is not None:
-        raise document.error(("kind",), f"unknown kind {kind!r} in {version!r}; did you mean {meant!r}?")
+    intended = mistaken_kind(version, kind)
+    if intended is not None:
+        raise document.error(("kind",), f"unknown kind {kind!r} in {version!r}; did you mean {intended!r}?")
     metadata = value.get("metadata")
-    named = isinstance(metadata, dict) and (metadata.get("name") or metadata.get("generateName"))
-    if not named and _is_modelled(value):
+    has_name = isinstance(metadata, dict) and (metadata.get("name") or metadata.get("generateName"))
+    if not has_name and _is_modelled(value):
         flaws.leave_out(document, ("metadata",), "metadata.name is missing", needed=kind == "Node")
         return False
     return True
 
 
 def _meant_items(value: Mapping[str, Any]) -> str:
-    """The field of a List that was to be its ``items``, if one is near."""
+    """Return an error suffix that names a misspelled ``items`` field, or ""."""
     near = next((name for name in value if str(name).lower() in ("items", "item") and name != "items"), "")
     return f"; unknown field {near!r}" if near else ""
 
 
 def _hook(obj: Object) -> str:
-    """Why a Pod or Job of a manifest is not part of the running release: a tool starts it at an event, and it ends.
+    """Return why a Pod or Job manifest is left out as a Helm or Argo CD hook, or "" if it is not a hook.
 
-    ``helm template`` prints hooks among the other manifests. What a server returned is there, whatever made it.
+    ``helm template`` prints hooks with the other manifests, but they are not part of the running release. Live objects
+    are always kept.
     """
     if obj["kind"] not in ("Pod", "Job") or is_returned(obj):
         return ""
@@ -511,7 +527,7 @@ def _hook(obj: Object) -> str:
 
 
 def _check_kustomization(document: Document, documents: Sequence[Document]) -> None:
-    """Raise ScenarioError where a kustomization does more than list files that are among *documents* anyway."""
+    """Raise ScenarioError unless the kustomization only lists files that are already among *documents*."""
     value, folder = document.value, Path(document.file).parent
     files = {str(Path(other.file)) for other in documents}
     listed = all(str(folder / str(name)) in files for name in value.get("resources") or ())
@@ -522,7 +538,7 @@ def _check_kustomization(document: Document, documents: Sequence[Document]) -> N
 
 
 def _named(key: Identity, obj: Object, taken: Mapping[Identity, Any]) -> tuple[Identity, Object]:
-    """An object of a ``generateName`` with a name of its own, the same in every run."""
+    """Give an object with ``generateName`` a deterministic name that is not *taken*. Return its key and the object."""
     prefix = str(obj["metadata"].get("generateName") or "")
     for name in _generated_names(prefix):
         if (*key[:3], name) not in taken:
@@ -537,8 +553,10 @@ def _generated_names(prefix: str) -> Iterator[str]:
 
 
 def _note_repetition(before: Document, later: Document, flaws: Flaws) -> None:
-    holds = f"using the one in {later.file}" if later.file != before.file else f"using the last one, at {later.source}"
-    reason = f"defined twice with different content; {holds}"
+    resolution = (
+        f"using the one in {later.file}" if later.file != before.file else f"using the last one, at {later.source}"
+    )
+    reason = f"defined twice with different content; {resolution}"
     subject, files = subject_of(before), (later.file,)
     note = Note(
         category=NO_EFFECT,
@@ -557,39 +575,40 @@ def _is_modelled(obj: Object) -> bool:
 
 
 def _stored(document: Document, obj: Object, context: AdmissionContext, flaws: Flaws) -> Object | None:
-    """The object as stored, None where a server refuses it; a workload's template is what each of its pods becomes.
+    """Return *obj* as the API server would store it, or None if it is rejected.
 
-    What a server returned was defaulted and admitted when it was created. It is taken as it is.
+    A workload's template becomes the pod that admission would create from it. Other live objects were admitted when
+    they were created and are returned unchanged.
     """
     if obj["kind"] == "Namespace" and not is_returned(obj) and (problems := list(label_violations(obj))):
         flaws.refuse(document, problems)
         return None
     if not _is_modelled(obj) or (is_returned(obj) and obj["kind"] not in WORKLOADS):
         return obj
-    known = results_of("stored")
-    if known is None:
+    cached = results_of("stored")
+    if cached is None:
         return _newly_stored(document, obj, context, flaws)
-    key, notes = ("stored", _content(obj)), len(flaws.notes)
-    if key in known and known[key][0] == context:
-        return known[key][1]
+    key, note_count = ("stored", _content(obj)), len(flaws.notes)
+    if key in cached and cached[key][0] == context:
+        return cached[key][1]
     stored = _newly_stored(document, obj, context, flaws)
-    if len(flaws.notes) == notes:
-        known[key] = context, stored, obj
+    if len(flaws.notes) == note_count:
+        cached[key] = context, stored, obj
     return stored
 
 
 def _content(obj: Object) -> bytes | int:
-    """What equal manifests have in common, in which 1 is not true; for any other object what it alone has."""
+    """Return a key that equal manifests share, with 1 distinct from True. Any other object is keyed by its id."""
     with suppress(ValueError):
         if not is_returned(obj):
-            return marshal.dumps(obj, 2)  # later versions also tell which parts are shared
+            return marshal.dumps(obj, 2)  # later marshal versions also encode which parts are shared
     return id(obj)
 
 
 def _newly_stored(document: Document, obj: Object, context: AdmissionContext, flaws: Flaws) -> Object | None:
     if not is_returned(obj):
-        written, unread = _readable(document, obj, flaws)
-        obj, problems = (written, unread) if unread else _completed(written, context)
+        written, undecoded = _readable(document, obj, flaws)
+        obj, problems = (written, undecoded) if undecoded else _completed(written, context)
         problems = problems or _conflicts(obj, context)
         if problems:
             flaws.refuse(document, problems, needed=obj["kind"] == "Node")
@@ -606,7 +625,7 @@ def _newly_stored(document: Document, obj: Object, context: AdmissionContext, fl
 
 
 def _readable(document: Document, obj: Object, flaws: Flaws) -> tuple[Object, list[Violation]]:
-    """*obj* without the fields that no server knows, which are noted, and why a server cannot read the rest."""
+    """Drop and note unknown fields. Return the remaining object and the violations that prevent decoding it."""
     if not undecodable(obj):
         return obj, []
     obj, dropped = readable(obj)
@@ -616,13 +635,13 @@ def _readable(document: Document, obj: Object, flaws: Flaws) -> tuple[Object, li
 
 
 def _admitted(obj: Object, context: AdmissionContext) -> tuple[Object, Sequence[Violation]]:
-    """*obj* as an API server completes it, and what it finds wrong with it."""
+    """Return *obj* with the server's defaults, and its decoding or validation violations."""
     unread = undecodable(obj)
     return (obj, unread) if unread else _completed(obj, context)
 
 
 def _completed(obj: Object, context: AdmissionContext) -> tuple[Object, Sequence[Violation]]:
-    """The same for an object that can be decoded."""
+    """Return a decodable *obj* with the server's defaults, and its validation violations."""
     try:
         completed = default(obj, context)
         return completed, violations(completed)
@@ -631,9 +650,9 @@ def _completed(obj: Object, context: AdmissionContext) -> tuple[Object, Sequence
 
 
 def _conflicts(obj: Object, context: AdmissionContext) -> Sequence[Violation]:
-    """What keeps a new Service or single Pod out beside the objects that exist, or do not exist.
+    """Return violations that depend on other objects: a Service's used node port or a Pod's missing PriorityClass.
 
-    Pods of a controller are not judged here: it tries again and again to create them.
+    Pods of controllers are not checked here, because their controller keeps retrying.
     """
     if obj["kind"] == "Service":
         return list(taken_node_port_violations(obj, context.taken_node_ports))
@@ -643,7 +662,6 @@ def _conflicts(obj: Object, context: AdmissionContext) -> Sequence[Violation]:
 
 
 def _taken_node_ports(applied: Applied) -> frozenset[int]:
-    """The node ports of the live Services."""
     return _node_ports(obj for key, (_, obj) in applied.items() if key[1] == "Service" and is_returned(obj))
 
 
@@ -653,28 +671,30 @@ def _node_ports(services: Iterable[Object]) -> frozenset[int]:
 
 
 def check_change(before: Document, after: Document) -> None:
-    """Raise ScenarioError for what an API server refuses of *after* and did not refuse of *before*.
+    """Raise ScenarioError for validation errors that *after* has and *before* did not have.
 
-    A changed object is no longer what a server returned, so that its change is judged.
+    A changed live object is validated too, because it is no longer what the server returned.
     """
     if not _is_modelled(after.value):
         return
-    known = {violation.path for violation in _admitted(in_current_version(before.value), AdmissionContext())[1]}
+    old_problem_paths = {
+        violation.path for violation in _admitted(in_current_version(before.value), AdmissionContext())[1]
+    }
     problems = _admitted(in_current_version(after.value), AdmissionContext())[1]
-    new = [violation for violation in problems if violation.path not in known]
+    new = [violation for violation in problems if violation.path not in old_problem_paths]
     if new:
         Flaws(strict=True).refuse(after, new)
 
 
 def _without_written(value: Any) -> Any:
-    """*value* without what the loader keeps beside a pod's spec, which is no field of the API."""
+    """Return *value* without the pre-admission pod specs that the loader adds, which are not API fields."""
     if not isinstance(value, dict):
         return value
     return {name: _without_written(part) for name, part in value.items() if name != WRITTEN or "spec" not in value}
 
 
 def _unreadable(obj: Object, error: Exception) -> Sequence[Violation]:
-    """Why an object that was taken as it is could not be read."""
+    """Turn an *error* raised while reading an unvalidated object into violations that name the cause."""
     if isinstance(error, ScenarioError):
         return [Violation(str(error.path), error.problem, UNDECODABLE)]
     try:
@@ -686,14 +706,20 @@ def _unreadable(obj: Object, error: Exception) -> Sequence[Violation]:
 
 
 def admitted_template(workload: Object, context: AdmissionContext) -> Object:
-    """*workload* with the pod template that an API server makes of each of its pods."""
+    """Return *workload* with its template replaced by the admitted pod. The original spec is kept under WRITTEN.
+
+    Admitting one pod per template makes creating pods in a simulation cheap.
+    """
     spec = workload["spec"]
-    run = spec["jobTemplate"]["spec"] if workload["kind"] == "CronJob" else spec
-    template = run.get("template") or {}
+    owner_spec = spec["jobTemplate"]["spec"] if workload["kind"] == "CronJob" else spec
+    template = owner_spec.get("template") or {}
     metadata = {**(template.get("metadata") or {}), "namespace": namespace_of(workload)}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": template.get("spec") or {}}
     admitted = default(pod, context)
-    run = {**run, "template": {"metadata": admitted["metadata"], "spec": admitted["spec"], WRITTEN: pod["spec"]}}
+    owner_spec = {
+        **owner_spec,
+        "template": {"metadata": admitted["metadata"], "spec": admitted["spec"], WRITTEN: pod["spec"]},
+    }
     if workload["kind"] == "CronJob":
-        run = {**spec, "jobTemplate": {**spec["jobTemplate"], "spec": run}}
-    return {**workload, "spec": run}
+        owner_spec = {**spec, "jobTemplate": {**spec["jobTemplate"], "spec": owner_spec}}
+    return {**workload, "spec": owner_spec}

@@ -1,4 +1,4 @@
-"""Claims that new pods need and that a snapshot without any claim cannot show: they are taken to exist."""
+"""Assume that the PVCs of new pods exist when a snapshot has no PVCs for their namespace."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -21,7 +21,10 @@ REASON = "assumed to exist because the snapshot has no PVCs in its namespace"
 
 
 class Use(NamedTuple):
-    """Pods to come that use the claims of *template*: several at a time or one, and when they matter."""
+    """A template of future pods that mount PVCs.
+
+    ``shared`` is True if several pods use the PVCs at once. ``about`` is the topic of the resulting Note.
+    """
 
     template: PodTemplate
     several: bool = False
@@ -29,7 +32,7 @@ class Use(NamedTuple):
 
 
 def with_missing_storage(cluster: Cluster) -> tuple[Cluster, list[Note]]:
-    """*cluster* with the StorageClasses, claims and CSINodes that the input lacks, and what is assumed of them."""
+    """Return *cluster* with the StorageClasses, PVCs and CSINodes that the input lacks, and notes on them."""
     cluster, classes = with_storage_classes(cluster)
     cluster, claims = with_missing_claims(cluster)
     cluster, csi_nodes = with_csi_nodes(cluster, cluster.nodes)
@@ -37,10 +40,10 @@ def with_missing_storage(cluster: Cluster) -> tuple[Cluster, list[Note]]:
 
 
 def with_missing_claims(cluster: Cluster) -> tuple[Cluster, list[Note]]:
-    """*cluster* with the claims that its new pods need, with a note on each: its snapshot has none of their namespace.
+    """Return *cluster* with the PVCs that new pods need in namespaces for which the snapshot has none, and notes.
 
-    Whether such a claim exists cannot be known; a manifest for a running cluster most likely relies on one that does.
-    The volume is that of the input, else one of the likeliest class. What running pods use is restored with them.
+    A manifest for a running cluster most likely relies on an existing PVC. Each PVC binds to the input's matching PV,
+    or else gets the most likely StorageClass. PVCs of running pods are restored later, with those pods.
     """
     known = {claim.key for claim in cluster.claims}
     known |= {key for pod in cluster.pods if pod.node_name for key in pod.template.claim_keys}
@@ -56,7 +59,7 @@ def with_missing_claims(cluster: Cluster) -> tuple[Cluster, list[Note]]:
             if key in volumes:
                 claims[key] = _claim_of(key, volumes[key])
                 continue
-            claims[key] = _unbound_claim(key, UNKNOWN_CLASS if use.several else likely, several=use.several)
+            claims[key] = _unbound_claim(key, UNKNOWN_CLASS if use.several else likely, shared=use.several)
             subject = f"PersistentVolumeClaim {key}"
             notes.append(Note(category=ASSUMED, subject=subject, reason=REASON, about=use.about, missing=MISSING))
     classes = [] if all(claim.storage_class != UNKNOWN_CLASS.name for claim in claims.values()) else [UNKNOWN_CLASS]
@@ -66,7 +69,7 @@ def with_missing_claims(cluster: Cluster) -> tuple[Cluster, list[Note]]:
 
 
 def _uses(cluster: Cluster) -> Iterator[Use]:
-    """The pods that workloads may still make, and those that wait for a node."""
+    """Yield the templates of workloads that can still create pods, and of unscheduled pods."""
     for workload in cluster.workloads:
         if workload.kind == "CronJob":
             yield Use(workload.template, about=ABOUT_RUN_TIMES)
@@ -76,13 +79,15 @@ def _uses(cluster: Cluster) -> Iterator[Use]:
 
 
 def _likely_class(cluster: Cluster) -> StorageClass:
-    """The default class, else any that makes volumes."""
-    classes = [known for known in cluster.storage_classes if known.provisioner not in NO_PROVISIONER]
-    return next((likely for likely in classes if likely.default), next(iter(classes), UNKNOWN_CLASS))
+    """Return the default StorageClass, or else the first with a provisioner, or else UNKNOWN_CLASS."""
+    classes = [
+        storage_class for storage_class in cluster.storage_classes if storage_class.provisioner not in NO_PROVISIONER
+    ]
+    return next((candidate for candidate in classes if candidate.default), next(iter(classes), UNKNOWN_CLASS))
 
 
 def _claim_of(key: str, volume: Volume) -> Claim:
-    """The claim that *volume* is bound to."""
+    """Build the PVC that *volume* is bound to. *key* is ``namespace/name``."""
     namespace, name = split_key(key)
     return Claim(
         namespace=namespace,
@@ -97,15 +102,15 @@ def _claim_of(key: str, volume: Volume) -> Claim:
     )
 
 
-def _unbound_claim(key: str, storage_class: StorageClass, *, several: bool) -> Claim:
-    """A claim whose volume is where its first pod runs, and everywhere if *several* nodes use it."""
+def _unbound_claim(key: str, storage_class: StorageClass, *, shared: bool) -> Claim:
+    """Build an assumed PVC: ReadWriteMany if it is *shared* by several pods, otherwise ReadWriteOnce."""
     namespace, name = split_key(key)
     return Claim(
         namespace=namespace,
         name=name,
         storage_class=storage_class.name,
         size_bytes=0,
-        access_modes=("ReadWriteMany" if several else "ReadWriteOnce",),
+        access_modes=("ReadWriteMany" if shared else "ReadWriteOnce",),
         manifest={
             "apiVersion": "v1",
             "kind": "PersistentVolumeClaim",

@@ -1,6 +1,7 @@
-"""What an input shows of Pod Security admission: the server's version, mutating webhooks and exemptions.
+"""Infer how Pod Security admission behaves in each namespace: server version, mutating webhooks and exemptions.
 
-No input has the admission configuration of the API server, or says what a webhook does. Running pods show both.
+No input contains the API server's admission configuration or says what a webhook does. Both are inferred from running
+pods.
 """
 
 from collections import defaultdict
@@ -29,13 +30,13 @@ from gxsim.model.spec.model import Model
 from gxsim.util.units import listed
 
 LABEL = f"{PREFIX}{ENFORCE}"
-SUBJECT = "Pod Security"  # with which the subject of each note begins
-ON_SINCE = 23  # the minor version in which the feature gate PodSecurity became beta (CHANGELOG-1.23)
+SUBJECT = "Pod Security"  # prefix of every note's subject
+ON_SINCE = 23  # the minor version in which the PodSecurity feature gate became beta (CHANGELOG-1.23)
 DROPPED = "the anonymised snapshot lacks securityContext, so new pods are assumed to comply; take a new snapshot"
 
 
 class Objects:
-    """A cluster with its documents, by namespace; of several documents of an object the last one holds."""
+    """The documents, workloads and live pods of a cluster, indexed by namespace. An object's last document wins."""
 
     def __init__(self, cluster: Cluster, documents: Iterable[Document], namespaces: Container[str]):
         self.cluster, self.documents, self.live = cluster, dict[Key, Document](), dict[Key, Document]()
@@ -47,7 +48,7 @@ class Objects:
                 self._add(identity[1:], document)
         for workload in cluster.workloads:
             self.workloads[workload.namespace][workload.full_key] = workload
-        for pod in (pod for pod in cluster.pods if pod.uid and not pod.static):  # no API server admits a static pod
+        for pod in (pod for pod in cluster.pods if pod.uid and not pod.static):  # static pods bypass admission
             self.pods[pod.template.namespace].append(pod)
 
     def _add(self, key: Key, document: Document) -> None:
@@ -55,18 +56,18 @@ class Objects:
         if document.is_live:
             self.live[key] = document
             is_old = document.origin is not None and document.origin.format < WITH_SECURITY_CONTEXTS
-            if is_old and not document.value["metadata"].get("resourceVersion"):  # as only anonymised files lack it
+            if is_old and not document.value["metadata"].get("resourceVersion"):  # only anonymised files lack it
                 self.without_contexts.add(key[1])
 
     def newest_pods(self, namespace: str) -> list[Pod]:
-        """The newest pod of each controller in *namespace*."""
+        """Return the newest pod of each controller in *namespace*."""
         pods = sorted((pod for pod in self.pods[namespace] if pod.owner), key=lambda pod: pod.created_unix_s or 0.0)
         return list({pod.owner_key: pod for pod in pods}.values())
 
 
 @dataclass(frozen=True, slots=True)
 class Before:
-    """The *cluster* before an edit, and its *documents*: an edited template says nothing about the pods that run."""
+    """A cluster and its documents before an edit. Running pods were created from these templates, not edited ones."""
 
     cluster: Cluster
     documents: Sequence[Document]
@@ -75,22 +76,25 @@ class Before:
 def with_pod_security(
     cluster: Cluster, model: Model, documents: Sequence[Document], before: Before | None = None
 ) -> Cluster:
-    """*cluster* with what its *documents* show of each namespace that enforces a level, and the notes on that."""
+    """Return *cluster* with Pod Security settings and notes for each namespace that enforces a level.
+
+    Pass *before* for an edited cluster, so that running pods are compared with the templates they came from.
+    """
     enforcing = {name: standard for name in cluster.namespaces if (standard := enforced_in(cluster, name)).rank}
     if not enforcing:
         return cluster
     release, objects = release_of(model, cluster.nodes), Objects(cluster, documents, enforcing)
     running = Objects(before.cluster, before.documents, enforcing) if before else objects
-    shown, notes = {}, list[Note]()
+    settings, notes = {}, list[Note]()
     for name, standard in sorted(enforcing.items()):
         namespace = Namespace(name, standard, release, objects, running)
-        shown[name] = namespace.security()
-        notes += namespace.notes(shown[name])
-    return replace(cluster, pod_security=shown, notes=(*cluster.notes, *notes))
+        settings[name] = namespace.security()
+        notes += namespace.notes(settings[name])
+    return replace(cluster, pod_security=settings, notes=(*cluster.notes, *notes))
 
 
 def without_refused_pods(cluster: Cluster, existing: Container[str]) -> Cluster:
-    """*cluster* without the bare pods of manifests that Pod Security refuses, but for those with *existing* keys."""
+    """Return *cluster* without the new bare pods that Pod Security rejects. Pods with *existing* keys are kept."""
     pods = cluster.pods if cluster.pod_security else ()
     notes = {}
     for pod in (pod for pod in pods if not _has_run(pod) and pod.key not in existing):
@@ -104,17 +108,21 @@ def without_refused_pods(cluster: Cluster, existing: Container[str]) -> Cluster:
 
 
 def _has_run(pod: Pod) -> bool:
+    """Return True unless *pod* is a bare pod manifest that has yet to be created."""
     return bool(pod.uid or pod.owner or pod.static or pod.created_unix_s) or pod.phase != "Pending"
 
 
 def template_path(kind: str) -> tuple[str, ...]:
-    """Where a workload of *kind*, or a Pod, has the metadata and the spec of its pods."""
+    """Return the field path to the pod's metadata and spec in an object of *kind*. It is empty for a Pod."""
     return {"Pod": (), "CronJob": ("spec", "jobTemplate", "spec", "template")}.get(kind, ("spec", "template"))
 
 
 @dataclass(frozen=True, slots=True)
 class Namespace:
-    """One that enforces a *standard*: its *objects* as they are asked about, and as they are *running*."""
+    """A namespace that enforces a Pod Security level.
+
+    ``objects`` is the state after any edit, ``running`` before it.
+    """
 
     name: str
     standard: Standard
@@ -127,17 +135,19 @@ class Namespace:
         return self.release.release.minor
 
     def security(self) -> NamespaceSecurity:
-        """All that is shown of it."""
+        """Infer the namespace's exemptions and webhook mutations from its running pods."""
         exempt = frozenset(runtime_class(pod.template) for pod in self._admitted_anyway())
         if self.minor < ON_SINCE or self.name in self.running.without_contexts or "" in exempt:
             return NamespaceSecurity(server_minor=self.minor, is_judged=False)
         repairs = self._repairs()
-        tops = (workload for workload in self.objects.workloads[self.name].values() if self._is_top(workload))
+        top_level = (workload for workload in self.objects.workloads[self.name].values() if self._is_top(workload))
         return NamespaceSecurity(
             server_minor=self.minor,
             exempt_classes=exempt,
             repairs=frozenset[Repair]().union(*repairs.values()),
-            workloads={one.full_key: self._workload(one, repairs.get(one.full_key)) for one in tops},
+            workloads={
+                workload.full_key: self._workload(workload, repairs.get(workload.full_key)) for workload in top_level
+            },
         )
 
     def _is_top(self, workload: Workload) -> bool:
@@ -155,23 +165,25 @@ class Namespace:
             source=workload.source,
         )
 
-    # ---- what running pods show -------------------------------------------------------------------------------------
+    # ---- evidence from running pods ---------------------------------------------------------------------------------
 
     def _repairs(self) -> dict[Key, frozenset[Repair]]:
-        """Of each workload that has a pod of its template: the faults of that template which the pod does not have."""
+        """Return, per workload, the template violations that its newest pod lacks because a webhook fixed them."""
         repairs, workloads = {}, self.running.workloads[self.name]
         for pod in self.running.newest_pods(self.name):
-            if maker := _maker(pod, workloads):
-                made = new_pod((maker.live or maker).template)
-                violations = self.standard.violations(made, self.minor)
+            if creator := _maker(pod, workloads):
+                unmutated = new_pod((creator.live or creator).template)
+                violations = self.standard.violations(unmutated, self.minor)
                 stored = self.standard.violations(new_pod(pod.template), self.minor) if violations else ()
-                repaired = (one for one in violations if all(one.check != other.check for other in stored))
-                own = frozenset(repair for violation in repaired for repair in repairs_of(violation, made))
-                repairs[_top(maker, workloads).full_key] = own
+                repaired = (
+                    violation for violation in violations if all(violation.check != other.check for other in stored)
+                )
+                mutations = frozenset(repair for violation in repaired for repair in repairs_of(violation, unmutated))
+                repairs[_top(creator, workloads).full_key] = mutations
         return repairs
 
     def _admitted_anyway(self) -> list[Pod]:
-        """Pods that controllers created after the label was written, and that violate the level of that label."""
+        """Return the pods that violate the enforced level but were created after its label was set."""
         document = self.running.live.get(("Namespace", "", self.name))
         if document is None or (labelled_s := _labelled_s(document)) is None:
             return []
@@ -181,8 +193,8 @@ class Namespace:
 
     # ---- notes ------------------------------------------------------------------------------------------------------
 
-    def notes(self, shown: NamespaceSecurity) -> Iterator[Note]:
-        """What is assumed or unknown of it, as far as that decides whether a pod is refused."""
+    def notes(self, security: NamespaceSecurity) -> Iterator[Note]:
+        """Yield the assumptions and unknowns that affect whether new pods are rejected."""
         if self.minor < ON_SINCE:
             yield self._note(NO_EFFECT, f"disabled by default before v1.{ON_SINCE}; {self.release.reason}")
             return
@@ -190,32 +202,33 @@ class Namespace:
             yield replace(self._note(UNKNOWN, DROPPED), first=True)
             return
         for pod in self._admitted_anyway()[:1]:
-            exempt = f"RuntimeClass {runtime_class(pod.template)}" if shown.is_judged else "the namespace"
+            exempt = f"RuntimeClass {runtime_class(pod.template)}" if security.is_judged else "the namespace"
             reason = (
                 f"{exempt} is assumed exempt: Pod {pod.name} violates the level but was created after the label was set"
             )
             yield self._note(ASSUMED, reason)
-        refused = self._violating(shown)
-        plain = self._violating(replace(shown, repairs=frozenset(), workloads={}))
-        if repaired := [name for name in plain if name not in refused]:
+        rejected = self._violating(security)
+        violating_as_written = self._violating(replace(security, repairs=frozenset(), workloads={}))
+        if mutated := [name for name in violating_as_written if name not in rejected]:
             reason = "violate it as written; a webhook is assumed to mutate new pods like the running ones"
-            yield self._note(ASSUMED, f"the pods of {listed(repaired, 3)} {reason}")
-        if refused:
+            yield self._note(ASSUMED, f"the pods of {listed(mutated, 3)} {reason}")
+        if rejected:
             exemptions = "assumed not to be exempt"
-            yield self._note(ASSUMED, f"new pods of {listed(refused, 3)} violate it; {exemptions}")
-        if self._violating(replace(shown, server_minor=None)) != refused:
+            yield self._note(ASSUMED, f"new pods of {listed(rejected, 3)} violate it; {exemptions}")
+        if self._violating(replace(security, server_minor=None)) != rejected:
             yield self._note(
                 ASSUMED,
                 f"evaluated with the rules of v1.{self.minor}, which differ from later versions; {self.release.reason}",
             )
 
-    def _violating(self, shown: NamespaceSecurity) -> list[str]:
-        """Kind and name of the workloads whose new pods are refused, if that is what is *shown*."""
-        workloads = (one for one in self.objects.workloads[self.name].values() if self._is_top(one))
+    def _violating(self, security: NamespaceSecurity) -> list[str]:
+        """Return ``Kind name`` of each workload whose new pods are rejected under *security*."""
+        workloads = (workload for workload in self.objects.workloads[self.name].values() if self._is_top(workload))
         return [
-            f"{one.kind} {one.name}"
-            for one in workloads
-            if not one.finished and remaining_violations(one.template, self.standard, shown, one.full_key)
+            f"{workload.kind} {workload.name}"
+            for workload in workloads
+            if not workload.finished
+            and remaining_violations(workload.template, self.standard, security, workload.full_key)
         ]
 
     def _note(self, category: str, reason: str) -> Note:
@@ -226,32 +239,34 @@ class Namespace:
 
 
 def _top(workload: Workload, workloads: Mapping[Key, Workload]) -> Workload:
-    """The Deployment of a ReplicaSet and the CronJob of a Job among *workloads*; any other is its own."""
+    """Return the owner of *workload* among *workloads*, such as a ReplicaSet's Deployment, or else itself."""
     owner = workload.owner
     return workloads.get((owner.kind, workload.namespace, owner.name), workload) if owner else workload
 
 
 def _maker(pod: Pod, workloads: Mapping[Key, Workload]) -> Workload | None:
-    """The workload of whose present template *pod* was made; None where that is not certain."""
+    """Return the workload whose current template *pod* was created from, or None if that is uncertain."""
     assert pod.owner is not None
     kind, namespace, name = pod.owner.kind, pod.template.namespace, pod.owner.name
-    maker = workloads.get((kind, namespace, name))
-    if maker is None and kind == "ReplicaSet":
-        maker = workloads.get(("Deployment", namespace, name.rpartition("-")[0]))
-    if maker is None or maker.kind in ("ReplicaSet", "Job"):
-        return maker
+    workload = workloads.get((kind, namespace, name))
+    if workload is None and kind == "ReplicaSet":
+        workload = workloads.get(("Deployment", namespace, name.rpartition("-")[0]))
+    if workload is None or workload.kind in ("ReplicaSet", "Job"):
+        return workload
     revision = pod.template.labels.get(REVISION_LABEL)
-    if maker.kind == "StatefulSet" and maker.update_revision and revision:
-        return maker if revision == maker.update_revision else None
-    live = maker.live or maker
-    is_held = live.refused is not None or live.paused or live.update_strategy == "OnDelete" or live.present_pods == 0
-    return maker if not is_held and live.template.runs_like(pod.template) else None
+    if workload.kind == "StatefulSet" and workload.update_revision and revision:
+        return workload if revision == workload.update_revision else None
+    live = workload.live or workload
+    rollout_stalled = (
+        live.refused is not None or live.paused or live.update_strategy == "OnDelete" or live.present_pods == 0
+    )
+    return workload if not rollout_stalled and live.template.runs_like(pod.template) else None
 
 
 def _labelled_s(namespace: Document) -> float | None:
-    """A time since which the labels of *namespace* have been as they are; None where its managedFields do not tell.
+    """Return the latest time at which the enforce label may have changed, or None if ``managedFields`` do not say.
 
-    The time of an entry is that of the last change of any field of its manager.
+    The time of a ``managedFields`` entry is that of the last change to any field of its manager.
     """
     entries = [entry for entry in namespace.value["metadata"].get("managedFields") or () if isinstance(entry, dict)]
     times = [entry.get("time") for entry in entries if f"f:{LABEL}" in str(entry.get("fieldsV1"))]

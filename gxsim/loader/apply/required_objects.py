@@ -1,10 +1,13 @@
-"""ServiceAccounts, ConfigMaps and Secrets that new pods need and that the input lacks.
+"""Find ServiceAccounts, ConfigMaps and Secrets that new pods reference but the input lacks.
 
-Every namespace has the ServiceAccount ``default`` and the ConfigMap ``kube-root-ca.crt`` (kubernetes pkg/controller/
-serviceaccount and pkg/controller/certificates/rootcacertpublisher). An export with one of them is taken to have all
-of that kind and namespace: what it lacks is missing. A file has all Secrets of a namespace if it has most of those that
-running pods there needed to start: its own pods, or without any those of the other files. One Secret alone in a file
-was asked for by name. Anything else is taken to exist, and a note says so.
+Such an object is missing only if the input lists that kind completely for the namespace. Otherwise it is assumed to
+exist, with a note.
+
+Every namespace has the ServiceAccount ``default`` and the ConfigMap ``kube-root-ca.crt`` (kubernetes
+pkg/controller/serviceaccount and pkg/controller/certificates/rootcacertpublisher), so an export that includes one is
+assumed complete for that kind. A file's Secrets are complete if they include most of those that running pods needed to
+start. The file's own pods count, or those of other files if it has none. A file with a single Secret was fetched by
+name and is not complete.
 """
 
 from collections import Counter, defaultdict
@@ -39,7 +42,10 @@ User = TypeVar("User", Workload, Pod)
 
 
 def whole_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[str, str]]:
-    """The kinds and namespaces of which *objects* have all; ``gxsim snapshot`` keeps some ConfigMaps at most."""
+    """Return the (kind, namespace) pairs that *objects* list completely.
+
+    ``gxsim snapshot`` keeps only some ConfigMaps.
+    """
     lists = set[tuple[str, str]]()
     secrets, pods = defaultdict[tuple[str, str], set[str]](set), defaultdict[tuple[str, str], list[Object]](list)
     all_pods, sizes = defaultdict[str, list[Object]](list), Counter[str]()
@@ -59,40 +65,44 @@ def whole_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[s
             lists.add((kind, namespace_of(obj)))
     needed_by_all = cache(lambda namespace: _needed_secrets(all_pods[namespace]))
     for (file, namespace), names in secrets.items():
-        own = pods[file, namespace]
-        needed = _needed_secrets(own) if own else needed_by_all(namespace)
+        file_pods = pods[file, namespace]
+        needed = _needed_secrets(file_pods) if file_pods else needed_by_all(namespace)
         if sizes[file] > 1 and 2 * len(needed & names) > len(needed):
             lists.add(("Secret", namespace))
     return frozenset(lists)
 
 
 def _needed_secrets(pods: Iterable[Object]) -> set[str]:
-    """The names of the Secrets without which those of *pods* that run had not started."""
+    """Return the names of the non-optional Secrets that the Running pods among *pods* reference."""
     specs = (pod.get("spec") or {} for pod in pods if (pod.get("status") or {}).get("phase") == "Running")
-    references = (one for spec in specs for kind, one, _ in find_references(spec) if kind == "Secret")
-    return {referenced_name(one) for one in references if not one.get("optional")}
+    references = (reference for spec in specs for kind, reference, _ in find_references(spec) if kind == "Secret")
+    return {referenced_name(reference) for reference in references if not reference.get("optional")}
 
 
 def with_required_objects(
     cluster: Cluster, edited: Collection[Key] = (), before: Iterable[Workload] = ()
 ) -> tuple[Cluster, list[Note]]:
-    """*cluster*, in which new templates say what they are known to lack, and a note on each object that is lacking.
+    """Mark the new pod templates that reference a missing object. Return the cluster and a note per absent object.
 
-    New are the templates of manifests, and those of the *edited* objects. What running pods use, and what the workloads
-    *before* the edit needed, is asked for when a pod is created (``without_account``, ``missing_configuration``).
+    Templates are new if they come from a manifest or an *edited* object. Objects that running pods or the workloads
+    *before* the edit already referenced are checked at pod creation instead.
     """
-    workloads = [one for one in cluster.workloads if one.full_key in edited or _has_new_template(one)]
+    workloads = [
+        workload for workload in cluster.workloads if workload.full_key in edited or _has_new_template(workload)
+    ]
     pods = [pod for pod in cluster.pods if not pod.node_name and not pod.uid and pod.owner is None]
     users: list[Workload | Pod] = [*workloads, *pods]
-    needs = {user.template: [*lacking_objects(cluster, user.template)] for user in users}
-    namespaces = {template.namespace for template, lacking in needs.items() if lacking}
-    old = {one.template for one in before} | {one.live.template for one in workloads if one.live}
+    absent_by_template = {user.template: [*lacking_objects(cluster, user.template)] for user in users}
+    namespaces = {template.namespace for template, lacking in absent_by_template.items() if lacking}
+    old = {workload.template for workload in before} | {
+        workload.live.template for workload in workloads if workload.live
+    }
     old |= {pod.template for pod in cluster.pods if namespaces and pod.node_name and pod.ready}
-    known = [template for template in old if template.namespace in namespaces and not _is_marked(template)]
-    used = {required for template in known for required in lacking_objects(cluster, template)}
+    old_templates = [template for template in old if template.namespace in namespaces and not _is_marked(template)]
+    used = {required for template in old_templates for required in lacking_objects(cluster, template)}
     notes, changed = dict[Required, Note](), _repaired(cluster)
     for user in users:
-        for required in (required for required in needs[user.template] if required not in used):
+        for required in (required for required in absent_by_template[user.template] if required not in used):
             missing = is_missing(cluster, required)
             notes.setdefault(required, _note(required, user.source, missing=missing, first=bool(old)))
             if missing:
@@ -101,21 +111,22 @@ def with_required_objects(
         cluster = replace(
             cluster, workloads=_with_templates(cluster.workloads, changed), pods=_with_templates(cluster.pods, changed)
         )
-    refused = [pod for pod in cluster.pods if changed and pod.template.refusal and pod.owner is None]
-    cluster = replace(cluster, pods=tuple(pod for pod in cluster.pods if pod not in refused)) if refused else cluster
-    return cluster, [*map(_left_out, refused), *notes.values()]
+    rejected = [pod for pod in cluster.pods if changed and pod.template.refusal and pod.owner is None]
+    cluster = replace(cluster, pods=tuple(pod for pod in cluster.pods if pod not in rejected)) if rejected else cluster
+    return cluster, [*map(_left_out, rejected), *notes.values()]
 
 
 def _with_templates(users: Iterable[User], changed: Mapping[PodTemplate, PodTemplate]) -> tuple[User, ...]:
-    return tuple(replace(one, template=changed[one.template]) if one.template in changed else one for one in users)
+    return tuple(replace(user, template=changed[user.template]) if user.template in changed else user for user in users)
 
 
 def _is_marked(template: PodTemplate) -> bool:
+    """Return True if *template* is marked as referencing a missing ServiceAccount, ConfigMap or Secret."""
     return bool(template.unconfigured or (template.refusal and template.refusal.pod_field == SERVICE_ACCOUNT_NAME))
 
 
 def _repaired(cluster: Cluster) -> dict[PodTemplate, PodTemplate]:
-    """The templates that lacked what a later change has added, each with one that no longer says so."""
+    """Map each marked template whose missing object has since been added to an unmarked copy."""
     marked = (workload.template for workload in cluster.workloads if _is_marked(workload.template))
     return {
         template: replace(template, unconfigured="", refusal=template.refusal if template.unconfigured else None)
@@ -125,12 +136,11 @@ def _repaired(cluster: Cluster) -> dict[PodTemplate, PodTemplate]:
 
 
 def reference_path(template: PodTemplate, required: Required) -> FieldPath:
-    """The field that names the ConfigMap or Secret *required*, from the spec of a pod of *template* on."""
+    """Return the path, relative to the pod spec, of the field that references *required*, or () if none does."""
     for kind, reference, path in find_references(template.manifest["spec"]):
-        is_named = (kind, referenced_name(reference)) == (required.kind, required.name) and not reference.get(
-            "optional"
-        )
-        if is_named and required.key in ("", *_keys_in(reference)):
+        if (kind, referenced_name(reference)) != (required.kind, required.name) or reference.get("optional"):
+            continue
+        if required.key in ("", *_keys_in(reference)):
             return path
     return ()
 
@@ -140,6 +150,7 @@ def _has_new_template(workload: Workload) -> bool:
 
 
 def _marked(template: PodTemplate, required: Required) -> PodTemplate:
+    """Return *template* marked so that its pods are rejected (no ServiceAccount) or cannot start (other kinds)."""
     if required.kind == ACCOUNT:
         denial = Denial(problem=required.message, pod_field=SERVICE_ACCOUNT_NAME)
         return replace(template, refusal=template.refusal or denial)
@@ -147,7 +158,10 @@ def _marked(template: PodTemplate, required: Required) -> PodTemplate:
 
 
 def _note(required: Required, source: str, *, missing: bool, first: bool) -> Note:
-    """That *required* is *missing*, or is taken to exist; the latter is said *first* where it is new to a cluster."""
+    """Build the note that *required* is *missing* or assumed to exist.
+
+    Missing objects and *first* notes lead the answer.
+    """
     effect = "are rejected" if required.kind == ACCOUNT else "cannot start"
     if missing:
         reason = f"not among the {required.kind}s of its namespace; new pods that need it {effect}"

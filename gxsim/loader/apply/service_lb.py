@@ -1,7 +1,7 @@
-"""ServiceLB of K3s: a DaemonSet for each Service of type LoadBalancer, which takes its ports on every node.
+"""K3s ServiceLB: one DaemonSet per LoadBalancer Service, which binds the Service's ports on every node.
 
-See newDaemonSet in k3s pkg/cloudprovider/servicelb.go. A snapshot has these DaemonSets; those of new Services are made
-here, so that two Services with one port show that one of them waits, and those of changed Services follow them.
+See newDaemonSet in k3s pkg/cloudprovider/servicelb.go. A snapshot already has these DaemonSets. This module updates
+them for changed Services and creates them for new ones, so that a port conflict shows as Pending pods.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -10,7 +10,7 @@ from typing import Any
 
 from gxsim.kube.apiserver.admission_context import name_of, namespace_of
 from gxsim.kube.apiserver.default_values import DEFAULTS
-from gxsim.kube.apiserver.identity import Identity
+from gxsim.kube.apiserver.kinds import Identity
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import READ_ERRORS
 from gxsim.loader.objects.precedence import is_returned
@@ -21,8 +21,8 @@ Object = Mapping[str, Any]
 Applied = dict[Identity, tuple[Document, dict[str, Any]]]
 NAMESPACE = "kube-system"
 PREFIX = "svclb-"
-OF_SERVICE = ("svccontroller.k3s.cattle.io/svcnamespace", "svccontroller.k3s.cattle.io/svcname")  # labels of its pods
-ENABLED = "svccontroller.k3s.cattle.io/enablelb"  # a label: where any node has it, only those with "true" are used
+OF_SERVICE = ("svccontroller.k3s.cattle.io/svcnamespace", "svccontroller.k3s.cattle.io/svcname")  # on its pods
+ENABLED = "svccontroller.k3s.cattle.io/enablelb"  # if any node has this label, only nodes with "true" are used
 TOLERATED = (
     {"key": "node-role.kubernetes.io/master", "operator": "Exists", "effect": "NoSchedule"},
     {"key": "node-role.kubernetes.io/control-plane", "operator": "Exists", "effect": "NoSchedule"},
@@ -31,15 +31,16 @@ TOLERATED = (
 
 
 def served_by(labels: Mapping[str, str]) -> tuple[str, str] | None:
-    """Namespace and name of the Service whose ports the pods with *labels* take; None for other pods."""
+    """Return the namespace and name of the Service that a ServiceLB pod with *labels* serves, or None."""
     namespace, name = map(labels.get, OF_SERVICE)
     return (namespace, name) if namespace and name else None
 
 
 def follow_services(applied: Applied, replaced: Applied) -> None:
-    """Let the DaemonSets of ServiceLB in *applied* have the ports of their Services, or go with their pods.
+    """Update the ServiceLB DaemonSets in *applied* to match their Services' ports.
 
-    *replaced* receives those that change, as they were (EnsureLoadBalancer and EnsureLoadBalancerDeleted).
+    If a Service is no longer a LoadBalancer, its DaemonSet and pods are deleted. The old versions of updated DaemonSets
+    are added to *replaced*. See EnsureLoadBalancer and EnsureLoadBalancerDeleted in K3s.
     """
     gone = set[tuple[str, str]]()
     for key in [key for key in applied if key[1] == "DaemonSet"]:
@@ -48,7 +49,7 @@ def follow_services(applied: Applied, replaced: Applied) -> None:
         if served is None or ("", "Service", *served) not in applied:
             continue
         document, service = applied["", "Service", *served]
-        with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
+        with suppress(*READ_ERRORS):  # a malformed object is reported when it is parsed
             if not _is_balanced(service):
                 gone.add(served)
             elif (new := _with_ports(old, service)) is not None:
@@ -59,7 +60,7 @@ def follow_services(applied: Applied, replaced: Applied) -> None:
 
 
 def _served(obj: Object) -> tuple[str, str] | None:
-    """The Service of *obj*, if it is a DaemonSet or pod of ServiceLB."""
+    """Return the namespace and name of the Service if *obj* is a ServiceLB DaemonSet or pod, otherwise None."""
     if obj["kind"] in ("DaemonSet", "Pod") and name_of(obj).startswith(PREFIX):
         with suppress(*READ_ERRORS):
             return served_by((obj["spec"]["template"] if obj["kind"] == "DaemonSet" else obj)["metadata"]["labels"])
@@ -67,13 +68,13 @@ def _served(obj: Object) -> tuple[str, str] | None:
 
 
 def _with_ports(daemon_set: Object, service: Object) -> dict[str, Any] | None:
-    """*daemon_set* with a container for each port of *service*; None where it has them, or shows no port at all."""
+    """Return *daemon_set* with one container per port of *service*, or None if it matches or declares no ports."""
     template = daemon_set["spec"]["template"]
     old = template["spec"]["containers"]
     new = [{**_container(port), "image": old[0]["image"]} for port in service["spec"]["ports"]]
     before, after = (
-        {(port.get("hostPort"), _protocol(port)) for one in side for port in one.get("ports") or ()}
-        for side in (old, new)
+        {(port.get("hostPort"), _protocol(port)) for container in containers for port in container.get("ports") or ()}
+        for containers in (old, new)
     )
     if not before or before == after:
         return None
@@ -82,7 +83,7 @@ def _with_ports(daemon_set: Object, service: Object) -> dict[str, Any] | None:
 
 
 def service_lb(objects: Sequence[Object]) -> Iterator[tuple[int, dict[str, Any], Note]]:
-    """The index of each Service in *objects* that has no DaemonSet of ServiceLB yet, and the one that it gets."""
+    """Yield the index in *objects*, a new DaemonSet and a note for each LoadBalancer Service that needs one on K3s."""
     nodes = [obj for obj in objects if obj["kind"] == "Node"]
     services = [i for i, obj in enumerate(objects) if obj["kind"] == "Service" and _is_balanced(obj)]
     if not services or not any(_is_k3s(node) for node in nodes) or _is_disabled(nodes):
@@ -92,7 +93,7 @@ def service_lb(objects: Sequence[Object]) -> Iterator[tuple[int, dict[str, Any],
     if not present and any(_was_balanced(objects[index]) for index in new):
         return  # another controller serves them, such as MetalLB
     labelled = any(ENABLED in (node["metadata"].get("labels") or {}) for node in nodes)
-    first = {name_of(objects[index]): index for index in reversed(new)}  # of the Services of one name
+    first = {name_of(objects[index]): index for index in reversed(new)}  # first index of each Service name
     for index in new:
         service = objects[index]
         daemon_set = _daemon_set(service, labelled=labelled, is_second=first[name_of(service)] != index)
@@ -106,14 +107,14 @@ def service_lb(objects: Sequence[Object]) -> Iterator[tuple[int, dict[str, Any],
 
 
 def _is_for(obj: Object, service: Object) -> bool:
-    """Whether *obj*, a DaemonSet or pod of ServiceLB, is that of *service*; by its name where it has no labels."""
+    """Return True if the ServiceLB DaemonSet or pod *obj* belongs to *service*, by labels or else by name."""
     if served := _served(obj):
         return served == (namespace_of(service), name_of(service))
     return name_of(obj).startswith(f"{PREFIX}{name_of(service)}-")
 
 
 def _was_balanced(service: Object) -> bool:
-    """Whether *service* is a LoadBalancer in its cluster already; the status of one that a change makes so is empty."""
+    """Return True if *service* is already a LoadBalancer in its cluster. A newly converted one has an empty status."""
     return is_returned(service) and (service.get("status") or {}).get("loadBalancer") != {}
 
 
@@ -127,12 +128,16 @@ def _is_k3s(node: Object) -> bool:
 
 
 def _is_disabled(nodes: Iterable[Object]) -> bool:
-    """Whether a server was started with ``--disable=servicelb``."""
+    """Return True if a K3s server was started with ``--disable=servicelb``."""
     arguments = ((node["metadata"].get("annotations") or {}).get(K3S_ARGUMENTS) or "" for node in nodes)
     return any("servicelb" in text for text in arguments)
 
 
 def _daemon_set(service: Object, *, labelled: bool, is_second: bool) -> dict[str, Any]:
+    """Build the DaemonSet for *service*. *is_second* means that an earlier Service has the same name.
+
+    If any node is *labelled* for ServiceLB, the pods run only on enabled nodes.
+    """
     name = f"{PREFIX}{name_of(service)}-{namespace_of(service) if is_second else 'new'}"
     labels = {"app": name, **dict(zip(OF_SERVICE, (namespace_of(service), name_of(service)), strict=True))}
     spec: dict[str, Any] = {

@@ -1,4 +1,8 @@
-"""Values that the input does not give, from the cluster's version and distribution; each becomes a Note."""
+"""Fill in the control plane and kubelet settings that the Model omits, from the cluster's flags and version.
+
+``ControlPlane`` and ``Kubelet`` have plain defaults so that they stay usable in Python. The loader therefore passes in
+which fields were configured. Each assumed value becomes a Note.
+"""
 
 import dataclasses
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -21,29 +25,28 @@ MEMORY_THRESHOLD = "kubelet.memoryAvailable"
 
 
 def given_fields(spec: Mapping[str, Any]) -> frozenset[str]:
-    """Names such as ``controlPlane.leader`` of what the *spec* of a Model says about control plane and kubelet."""
+    """Return the control plane and kubelet fields that a Model's *spec* sets, as in ``controlPlane.leader``."""
     return frozenset(f"{part}.{name}" for part in ("controlPlane", "kubelet") for name in spec.get(part) or ())
 
 
 def with_assumed(
-    model: Model, question: Question, stated_fields: Collection[str] = ()
+    model: Model, context: Question, configured_fields: Collection[str] = ()
 ) -> tuple[Model, tuple[Note, ...]]:
-    """*model* with the cluster's flags and the values of its release in all fields but *stated_fields*.
+    """Return *model* with its unset fields taken from the cluster's flags and release, and the notes.
 
-    Also returns what was assumed, which flags count, and the rules of the release that matter and are not simulated.
-
-    The release is the model's, else that of the nodes. Without either the defaults stay, those of K3s v1.33.
+    The notes list the assumed values, the flags used, and relevant version rules that are not simulated. The release is
+    the Model's, or else that of the nodes, or else K3s v1.33.
     """
-    nodes = question.cluster.nodes
+    nodes = context.cluster.nodes
     parts: dict[str, dict[str, Any]] = {"controlPlane": {}, "kubelet": {}}
     notes = []
-    for flag in question.cluster.flags:
+    for flag in context.cluster.flags:
         path = FIELDS.get(flag.name, "")
-        if path in stated_fields:
+        if path in configured_fields:
             continue
         if path:
             parts["controlPlane"][path.partition(".")[2]] = flag.value
-            stated_fields = {*stated_fields, path}
+            configured_fields = {*configured_fields, path}
         notes.append(
             Note(
                 category=ASSUMED,
@@ -54,20 +57,20 @@ def with_assumed(
                 about=ABOUT_NODE_LOSS,
             )
         )
-    of_servers, of_kubelets = release_of(model, nodes), release_of(model, nodes, of_kubelets=True)
+    control_plane_release, kubelet_release = release_of(model, nodes), release_of(model, nodes, of_kubelets=True)
     for rule in RULES:
-        known = of_kubelets if rule.of_kubelets else of_servers
-        if not rule.applies(known.release) or (rule.needs_version and known is UNNAMED):
+        cluster_release = kubelet_release if rule.of_kubelets else control_plane_release
+        if not rule.applies(cluster_release.release) or (rule.needs_version and cluster_release is UNNAMED):
             continue
-        values = {path: value for path, value in rule.values.items() if path not in stated_fields}
+        values = {path: value for path, value in rule.values.items() if path not in configured_fields}
         if MEMORY_THRESHOLD in values and not _reserve_memory(nodes, values[MEMORY_THRESHOLD]):
             del values[MEMORY_THRESHOLD]
         for path, value in values.items():
             part, name = path.split(".")
             parts[part][name] = value
-        notes += _notes_on_rule(rule, values, known, question)
+        notes += _notes_on_rule(rule, values, cluster_release, context)
     database = next((entry for entry in model.host_growth if entry.is_etcd_database), None)
-    if database and ETCD_QUOTA not in stated_fields:
+    if database and ETCD_QUOTA not in configured_fields:
         notes.append(_quota_note(database, ETCD_QUOTA_BYTES))
         if database.level_bytes[0] >= ETCD_QUOTA_BYTES:
             parts["controlPlane"]["etcdQuota"] = None
@@ -77,7 +80,7 @@ def with_assumed(
 
 
 def _quota_note(database: HostGrowth, default_bytes: int) -> Note:
-    """What is taken for the quota of etcd; one whose *database* is larger than the default has another."""
+    """Build the note on etcd's quota: the default, or unknown if the *database* already exceeds it."""
     quota = format_quantity(default_bytes, "binary")
     if database.level_bytes[0] >= default_bytes:
         reason = (
@@ -88,33 +91,43 @@ def _quota_note(database: HostGrowth, default_bytes: int) -> Note:
     return Note(category=ASSUMED, subject=ETCD_QUOTA, value=quota, reason=reason, about=ABOUT_ETCD)
 
 
-def _notes_on_rule(rule: Rule, values: Mapping[str, Any], known: ClusterRelease, question: Question) -> Iterator[Note]:
-    """What answers to *question* list of *rule*: the *values* that it set, or what is not simulated."""
-    reason = f"{rule.effect}; {known.reason}"
-    for subject, source, about in rule.concerns(question) if rule.concerns else ():
+def _notes_on_rule(
+    rule: Rule, values: Mapping[str, Any], cluster_release: ClusterRelease, context: Question
+) -> Iterator[Note]:
+    """Yield a note wherever *rule* affects the input: on the *values* it set, or that it is not simulated."""
+    reason = f"{rule.effect}; {cluster_release.reason}"
+    for subject, source, about in rule.concerns(context) if rule.concerns else ():
         if not rule.values:
             yield Note(category=NOT_MODELLED, subject=subject, reason=reason, source=source, about=about)
         elif values:
             setting, value = rule.setting or next(iter(values)), written(values)
-            yield Note(category=ASSUMED, subject=setting, value=value, reason=reason, source=known.source, about=about)
+            yield Note(
+                category=ASSUMED,
+                subject=setting,
+                value=value,
+                reason=reason,
+                source=cluster_release.source,
+                about=about,
+            )
 
 
 def _reserve_memory(nodes: Sequence[Node], threshold_bytes: int) -> bool:
-    """Whether all *nodes* can have this threshold for memory: a kubelet offers pods that much less than it has.
+    """Return True if every node withholds at least *threshold_bytes* of memory from pods.
 
-    From kubernetes pkg/kubelet/cm/node_container_manager_linux.go, GetNodeAllocatableReservation.
+    A kubelet subtracts its eviction threshold from allocatable memory, so a node that withholds less cannot have that
+    threshold (GetNodeAllocatableReservation in kubernetes pkg/kubelet/cm/node_container_manager_linux.go).
     """
     return all(node.capacity.get("memory", 0) - node.allocatable.get("memory", 0) >= threshold_bytes for node in nodes)
 
 
 def _with_fields(part: Any, values: Mapping[str, Any]) -> Any:
-    """The ControlPlane or Kubelet *part* with *values* by their names in a file."""
+    """Return the ControlPlane or Kubelet *part* updated with *values*, which are keyed by their YAML names."""
     names = python_names(type(part))
     return dataclasses.replace(part, **{names[name]: value for name, value in values.items()})
 
 
 def written(values: Mapping[str, Any]) -> str:
-    """*values* as a model file would give them; several with their names."""
+    """Format *values* as a Model file would. If there are several, each is prefixed with its name."""
     if len(values) == 1:
         return _text(*next(iter(values.items())))
     return ", ".join(f"{path.split('.')[1]} {_text(path, value)}" for path, value in values.items())

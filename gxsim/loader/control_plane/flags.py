@@ -1,4 +1,4 @@
-"""Flags of the control plane, as its pods and the nodes of K3s show them in a snapshot."""
+"""Read control plane flags from the static pods and K3s node annotations in a snapshot."""
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -15,17 +15,13 @@ from gxsim.model.k8s.node import K3S_ARGUMENTS
 from gxsim.util.units import duration_s
 
 PROCESSES = ("kube-controller-manager", "kube-apiserver", "etcd")
-GATED = (
-    "kube-controller-manager",
-    "kube-apiserver",
-    "kube-scheduler",
-)  # processes with the feature gates of Kubernetes
+GATED = ("kube-controller-manager", "kube-apiserver", "kube-scheduler")
 FEATURE_GATES = re.compile(r"--feature-gates(?:=|\s+)['\"]?(\w+=\w+(?:,\s*\w+=\w+)*)")
 PLUGINS = re.compile(r"--enable-admission-plugins(?:=|\s+)['\"]?([\w,]+)")
 NUMBER = re.compile(r"--([a-z-]+)(?:=|\s+)['\"]?(\d[\w.]*)")
 
 ETCD_QUOTA = "controlPlane.etcdQuota"
-# Flags of kube-controller-manager and etcd, and what a Model file calls them.
+# Flags of kube-controller-manager and etcd, mapped to their Model fields.
 FIELDS = {
     "node-monitor-period": "controlPlane.nodeMonitorPeriod",
     "node-monitor-grace-period": "controlPlane.nodeMonitorGracePeriod",
@@ -39,12 +35,12 @@ FIELDS = {
     "terminated-pod-gc-threshold": "controlPlane.terminatedPodGcThreshold",
     "quota-backend-bytes": ETCD_QUOTA,
 }
-# Of kube-apiserver, for new pods; those of a snapshot have their tolerations.
+# kube-apiserver flags. They affect only new pods, because a snapshot's pods already have their tolerations.
 NOT_READY, UNREACHABLE = "default-not-ready-toleration-seconds", "default-unreachable-toleration-seconds"
 
 
 def _k3s_flag(processes: Collection[str]) -> re.Pattern[str]:
-    """What finds the flags of *processes* among the arguments of K3s."""
+    """Compile a pattern that extracts the flags for *processes* from the arguments of K3s."""
     return re.compile(rf'"--(?:{"|".join(processes)})-arg","([^"]+)"')
 
 
@@ -54,39 +50,39 @@ K3S_FLAG = _k3s_flag(PROCESSES)
 def with_command_lines(
     objects: Iterable[tuple[Document, Mapping[str, Any]]],
 ) -> Iterator[tuple[Document, Mapping[str, Any]]]:
-    """Those of *objects* that may show flags: all Nodes, and few of the Pods."""
+    """Yield the objects that may show flags: all Nodes, and the Pods that may belong to the control plane."""
     for document, obj in objects:
         try:
             if document.kind == "Node" or (document.kind == "Pod" and _may_be_of_control_plane(obj["metadata"])):
                 yield document, obj
-        except READ_ERRORS:  # listed where the object itself is read
+        except READ_ERRORS:  # reported when the object is parsed
             continue
 
 
 def flags_of(objects: Iterable[tuple[Document, Mapping[str, Any]]]) -> tuple[Flag, ...]:
-    """The flags above that *objects* show; of several servers the first counts."""
+    """Return the known numeric flags in *objects*. If several nodes set a flag, the first one wins."""
     flags: dict[str, Flag] = {}
     for document, obj in objects:
         try:
             line = _command_line(obj, PROCESSES) if obj["kind"] in ("Node", "Pod") else ""
-        except READ_ERRORS:  # listed where the object itself is read
+        except READ_ERRORS:  # reported when the object is parsed
             continue
         for name, text in NUMBER.findall(line):
             value = _number(text) if name in (*FIELDS, NOT_READY, UNREACHABLE) else None
             if value == 0 and FIELDS.get(name) == ETCD_QUOTA:
-                continue  # etcd's default
+                continue  # 0 selects etcd's default
             if value is not None:
                 flags.setdefault(name, Flag(name, text, value, subject_of(document), document.source))
     return tuple(flags.values())
 
 
 def notes_on_feature_gates(objects: Iterable[tuple[Document, Mapping[str, Any]]]) -> list[Note]:
-    """A note for each feature gate that the control plane among *objects* sets; the rules stay those of its version."""
+    """Return a note for each feature gate that the control plane sets. gxsim uses the version's defaults."""
     notes: dict[str, Note] = {}
     for document, obj in objects:
         try:
             line = _command_line(obj, GATED) if obj["kind"] in ("Node", "Pod") else ""
-        except READ_ERRORS:  # listed where the object itself is read
+        except READ_ERRORS:  # reported when the object is parsed
             continue
         for gate in (gate.strip() for gates in FEATURE_GATES.findall(line) for gate in gates.split(",")):
             subject, reason = f"--feature-gates {gate}", "the version's defaults are used instead"
@@ -95,12 +91,12 @@ def notes_on_feature_gates(objects: Iterable[tuple[Document, Mapping[str, Any]]]
 
 
 def enables_plugin(obj: Mapping[str, Any], name: str) -> bool:
-    """Whether *obj*, a Node of K3s or a Pod, runs an API server whose flags enable the admission plugin *name*."""
+    """Return True if the K3s Node or the Pod *obj* runs an API server with the admission plugin *name* enabled."""
     return any(name in names.split(",") for names in PLUGINS.findall(_command_line(obj, ("kube-apiserver",))))
 
 
 def with_tolerations(context: AdmissionContext, flags: Iterable[Flag]) -> AdmissionContext:
-    """*context* with how long new pods tolerate the loss of their node."""
+    """Return *context* with the default not-ready and unreachable toleration seconds from *flags*."""
     seconds = {flag.name: int(flag.value) for flag in flags}
     return replace(
         context,
@@ -110,7 +106,7 @@ def with_tolerations(context: AdmissionContext, flags: Iterable[Flag]) -> Admiss
 
 
 def _command_line(obj: Mapping[str, Any], processes: Collection[str]) -> str:
-    """What the *processes* were started with that *obj* runs; empty where it runs none of them."""
+    """Return the arguments of the *processes* that a Node or Pod runs, or "" if it runs none."""
     metadata = obj["metadata"]
     annotations = metadata.get("annotations") or {}
     if obj["kind"] == "Node":
@@ -121,20 +117,22 @@ def _command_line(obj: Mapping[str, Any], processes: Collection[str]) -> str:
 
 
 def _may_be_of_control_plane(pod_metadata: Mapping[str, Any]) -> bool:
-    """Whether a pod may be of this cluster's control plane; that of another cluster may run here, too."""
+    """Return True for static pods and pods in kube-system. Others may host another cluster's control plane."""
     return pod_metadata.get("namespace") == "kube-system" or MIRROR in (pod_metadata.get("annotations") or {})
 
 
 def command_line(pod_spec: Mapping[str, Any], names: Collection[str]) -> str:
-    """The commands and arguments of the containers with one of these *names*, in one line."""
+    """Join the commands and arguments of the containers with one of these *names* into one line."""
     containers = [container for container in pod_spec.get("containers") or () if container.get("name") in names]
     parts = (container.get(field) or () for container in containers for field in ("command", "args"))
     return " ".join(str(word) for part in parts for word in part)
 
 
 def _number(text: str) -> float | None:
-    """The number or duration in seconds that *text* is."""
+    """Parse an integer, a float or a duration (in seconds). Return None if *text* is none of them."""
     try:
-        return int(text) if text.isdecimal() else duration_s(text) if text[-1].isalpha() else float(text)
+        if text.isdecimal():
+            return int(text)
+        return duration_s(text) if text[-1].isalpha() else float(text)
     except ValueError:
         return None

@@ -1,4 +1,8 @@
-"""Which nodes the control plane and its etcd run on, as far as the input shows it."""
+"""Find the control-plane nodes and the etcd members of a cluster.
+
+Running pods and their flags are the best evidence, followed by API server endpoints and node labels. A component that
+runs on none of the nodes is assumed to be always up.
+"""
 
 import dataclasses
 import re
@@ -16,11 +20,11 @@ from gxsim.model.spec.model import ConsensusGroup, Model
 from gxsim.util.units import listed
 
 NAME = "etcd"
-# K3s and RKE2 put it on servers with embedded etcd (k3s pkg/server/etcd.go), RKE1 on nodes with the role etcd.
+# Set by K3s and RKE2 on servers with embedded etcd (k3s pkg/server/etcd.go), and by RKE1 on etcd nodes.
 ETCD = "node-role.kubernetes.io/etcd"
-# Labels of nodes with an API server: kubeadm's, which had the second alone before 1.20 (kubernetes cmd/kubeadm/app/
-# constants, LabelNodeRoleOldControlPlane), like OpenShift; RKE1's; kOps' (RoleLabelAPIServer16 in pkg/nodelabels);
-# Typhoon's (docs/architecture/operating-systems); MicroK8s' (--node-labels in /var/snap/microk8s/current/args/kubelet).
+# Labels of nodes with an API server, in order: kubeadm; kubeadm before 1.20 (LabelNodeRoleOldControlPlane in kubernetes
+# cmd/kubeadm/app/constants) and OpenShift; RKE1; kOps (RoleLabelAPIServer16 in pkg/nodelabels); Typhoon
+# (docs/architecture/operating-systems); MicroK8s (--node-labels in /var/snap/microk8s/current/args/kubelet).
 MICROK8S = "node.kubernetes.io/microk8s-controlplane"
 CONTROL_PLANE = (
     "node-role.kubernetes.io/control-plane",
@@ -34,20 +38,20 @@ ROLES = (ETCD, *CONTROL_PLANE)
 
 API_SERVER = "kube-apiserver"
 CONTROLLERS = ("kube-controller-manager", "kube-scheduler")
-ETCD_PROGRAMS = ("etcd", "etcd-manager")  # the second runs etcd in kOps
+ETCD_PROGRAMS = ("etcd", "etcd-manager")  # kOps uses etcd-manager
 ETCD_SERVERS = re.compile(r"--etcd-servers(?:=|\s+)['\"]?([^\s'\"]+)")
-LOCAL = ("", "localhost", "127.0.0.1", "::1")  # an API server's own node; empty for a socket
+LOCAL = ("", "localhost", "127.0.0.1", "::1")  # the API server's own node; "" is a Unix socket
 
 
 class Place(NamedTuple):
-    """The *nodes* that members run on, by name, and how many more run *outside* of all nodes."""
+    """The names of the ``nodes`` that run a component, and the number of its members ``outside`` the cluster."""
 
     nodes: tuple[str, ...] = ()
     outside: int = 0
 
 
 class Etcd(NamedTuple):
-    """Where etcd runs, how that is known, and what is assumed of it; no place where a database takes its part."""
+    """Where etcd runs, the evidence for that, and any assumption. ``locations`` is empty with an external datastore."""
 
     place: Place
     source: str
@@ -55,15 +59,22 @@ class Etcd(NamedTuple):
 
 
 def with_servers(model: Model, cluster: Cluster) -> tuple[Model, tuple[Note, ...]]:
-    """*model* with where the control plane of *cluster* runs, unless it says so itself, and what is assumed of it."""
+    """Return *model* with the detected control-plane nodes and etcd group, and notes on the assumptions.
+
+    A Model that already defines the etcd group is returned unchanged.
+    """
     if _names_servers(model):
         return model, ()
-    programs = _programs(cluster.pods)
+    pods_by_program = _programs(cluster.pods)
     original = model.control_plane
-    servers = Place(original.servers, original.servers_outside) if original.servers else _api_servers(cluster, programs)
-    if not servers.nodes:
+    api_servers = (
+        Place(original.servers, original.servers_outside)
+        if original.servers
+        else _api_servers(cluster, pods_by_program)
+    )
+    if not api_servers.nodes:
         return model, (_note("Control plane", _why_outside(cluster), ABOUT_NODE_LOSS),)
-    etcd = _etcd(cluster, servers, programs)
+    etcd = _etcd(cluster, api_servers, pods_by_program)
     if etcd.place.nodes:
         group = ConsensusGroup(
             name=NAME,
@@ -74,43 +85,46 @@ def with_servers(model: Model, cluster: Cluster) -> tuple[Model, tuple[Note, ...
             source=etcd.source,
         )
         model = dataclasses.replace(model, consensus_groups=(*model.consensus_groups, group))
-    if servers != Place(etcd.place.nodes):
-        control_plane = dataclasses.replace(original, servers=servers.nodes, servers_outside=servers.outside)
+    if api_servers != Place(etcd.place.nodes):
+        control_plane = dataclasses.replace(original, servers=api_servers.nodes, servers_outside=api_servers.outside)
         model = dataclasses.replace(model, control_plane=control_plane)
-    doubt = "" if programs or original.servers else _doubt(cluster, servers.nodes)
-    assumed = {"Control plane": doubt, "etcd": etcd.assumed}
+    caveat = "" if pods_by_program or original.servers else _doubt(cluster, api_servers.nodes)
+    assumed = {"Control plane": caveat, "etcd": etcd.assumed}
     return model, tuple(_note(subject, reason, ABOUT_SERVERS) for subject, reason in assumed.items() if reason)
 
 
-def without_nodes(model: Model, gone: Collection[str]) -> tuple[Model, tuple[Note, ...]]:
-    """*model* after the nodes *gone* were taken out of its groups and domains in order, and what is assumed of that."""
+def without_nodes(model: Model, removed_nodes: Collection[str]) -> tuple[Model, tuple[Note, ...]]:
+    """Return *model* after the orderly removal of *removed_nodes* from its groups, domains and control plane.
 
-    def staying(names: Iterable[str]) -> tuple[str, ...]:
-        return tuple(name for name in names if name not in gone)
+    Also return a note if the control plane loses a node.
+    """
 
-    of_groups = (name for group in model.consensus_groups if group.control_plane for name in group.nodes)
-    servers = dict.fromkeys((*model.control_plane.servers, *of_groups))
-    groups = (group for group in model.consensus_groups if not group.nodes or staying(group.nodes))
-    domains = (domain for domain in model.failure_domains if not domain.nodes or staying(domain.nodes))
-    leader = "" if model.control_plane.leader in gone else model.control_plane.leader
+    def remaining(names: Iterable[str]) -> tuple[str, ...]:
+        return tuple(name for name in names if name not in removed_nodes)
+
+    group_nodes = (name for group in model.consensus_groups if group.control_plane for name in group.nodes)
+    control_plane_nodes = dict.fromkeys((*model.control_plane.servers, *group_nodes))
+    groups = (group for group in model.consensus_groups if not group.nodes or remaining(group.nodes))
+    domains = (domain for domain in model.failure_domains if not domain.nodes or remaining(domain.nodes))
+    leader = "" if model.control_plane.leader in removed_nodes else model.control_plane.leader
     model = dataclasses.replace(
         model,
-        consensus_groups=tuple(dataclasses.replace(group, nodes=staying(group.nodes)) for group in groups),
-        failure_domains=tuple(dataclasses.replace(domain, nodes=staying(domain.nodes)) for domain in domains),
+        consensus_groups=tuple(dataclasses.replace(group, nodes=remaining(group.nodes)) for group in groups),
+        failure_domains=tuple(dataclasses.replace(domain, nodes=remaining(domain.nodes)) for domain in domains),
         control_plane=dataclasses.replace(
-            model.control_plane, servers=staying(model.control_plane.servers), leader=leader
+            model.control_plane, servers=remaining(model.control_plane.servers), leader=leader
         ),
     )
-    if not (removed := [name for name in servers if name in gone]):
+    if not (removed := [name for name in control_plane_nodes if name in removed_nodes]):
         return model, ()
-    others = listed(left, 3) if (left := staying(servers)) else "other machines; move it there first"
+    others = listed(left, 3) if (left := remaining(control_plane_nodes)) else "other machines; move it there first"
     reason = f"loses {listed(removed, 3)} but keeps running on {others}"
     code = NoteCode.CONTROL_PLANE_CONTINUES
     return model, (Note(category=ASSUMED, subject="Control plane", reason=reason, first=True, code=code),)
 
 
 def run_outside(model: Model) -> bool:
-    """Whether the control plane of *model* runs on none of the nodes, as in EKS, GKE and AKS."""
+    """Return True if the control plane runs on none of the nodes, as in EKS, GKE and AKS."""
     return not _names_servers(model) and not model.control_plane.servers
 
 
@@ -125,9 +139,9 @@ def _note(subject: str, reason: str, about: str) -> Note:
 # ---- API servers ----------------------------------------------------------------------------------------------------
 
 
-def _api_servers(cluster: Cluster, programs: Mapping[str, Sequence[Pod]]) -> Place:
-    """Where the API servers run: their pods count before the labels of nodes and the addresses that they gave."""
-    running = {pod.node_name for name in (API_SERVER, *CONTROLLERS) for pod in programs.get(name, ())}
+def _api_servers(cluster: Cluster, pods_by_program: Mapping[str, Sequence[Pod]]) -> Place:
+    """Locate the API servers by their pods, or else by node labels and endpoint addresses."""
+    running = {pod.node_name for name in (API_SERVER, *CONTROLLERS) for pod in pods_by_program.get(name, ())}
     if running:
         return Place(tuple(sorted(running)))
     labelled = {node.name for node in cluster.nodes if any(role in node.labels for role in CONTROL_PLANE)}
@@ -135,19 +149,19 @@ def _api_servers(cluster: Cluster, programs: Mapping[str, Sequence[Pod]]) -> Pla
     names = labelled | set(listening.nodes)
     if not names:
         return Place(tuple(sorted(node.name for node in cluster.nodes if ETCD in node.labels)))
-    # Controllers of k0s and K3s without an agent are no nodes. A server that is may give another address than its node.
-    others = listening.outside - len(labelled - set(listening.nodes)) if listening.nodes else 0
-    return Place(tuple(sorted(names)), max(0, others))
+    # k0s controllers and agentless K3s servers are not nodes. A labelled node may advertise another address.
+    outside = listening.outside - len(labelled - set(listening.nodes)) if listening.nodes else 0
+    return Place(tuple(sorted(names)), max(0, outside))
 
 
-def _doubt(cluster: Cluster, servers: Sequence[str]) -> str:
-    """What speaks against it that the control plane runs on *servers*, as labels say; empty where nothing does."""
-    taken = f"assumed to run on {listed(servers, 3)}, based on node labels"
+def _doubt(cluster: Cluster, nodes: Sequence[str]) -> str:
+    """Return a caveat if other evidence conflicts with labels that put the control plane on *nodes*, or ""."""
+    assumption = f"assumed to run on {listed(nodes, 3)}, based on node labels"
     if cluster.api_servers and not _place(_nodes_by_host(cluster.api_servers, cluster)).nodes:
-        return f"{taken}, although no node has an API server address ({listed(cluster.api_servers, 3)})"
+        return f"{assumption}, although no node has an API server address ({listed(cluster.api_servers, 3)})"
     if not cluster.api_servers and any("+k0s" in node.kubelet_version for node in cluster.nodes):
         # docs.k0sproject.io/stable/FAQ: "Why doesn't kubectl get nodes list the k0s controllers?"
-        return f"{taken}; k0s controllers without a kubelet appear only in kubectl get endpointslices -A -o json"
+        return f"{assumption}; k0s controllers without a kubelet appear only in kubectl get endpointslices -A -o json"
     return ""
 
 
@@ -161,64 +175,65 @@ def _why_outside(cluster: Cluster) -> str:
 # ---- etcd -----------------------------------------------------------------------------------------------------------
 
 
-def _etcd(cluster: Cluster, servers: Place, programs: Mapping[str, Sequence[Pod]]) -> Etcd:
-    """Where the etcd of the API *servers* runs: by their flag, by its own pods, by labels, else beside each of them."""
-    hosts = list(dict.fromkeys(host for pod in programs.get(API_SERVER, ()) for host in _etcd_hosts(pod)))
+def _etcd(cluster: Cluster, api_servers: Place, pods_by_program: Mapping[str, Sequence[Pod]]) -> Etcd:
+    """Locate etcd by ``--etcd-servers``, its pods or node labels. Otherwise assume it is stacked on *api_servers*."""
+    hosts = list(dict.fromkeys(host for pod in pods_by_program.get(API_SERVER, ()) for host in _etcd_hosts(pod)))
     remote = [host for host in hosts if host not in LOCAL]
     if remote:
-        return _by_address(cluster, servers, remote)
-    running = {pod.node_name for name in ETCD_PROGRAMS for pod in programs.get(name, ())}
+        return _by_address(cluster, api_servers, remote)
+    running = {pod.node_name for name in ETCD_PROGRAMS for pod in pods_by_program.get(name, ())}
     if running:
         return Etcd(Place(tuple(sorted(running))), "etcd static pods")
     labelled = tuple(sorted(node.name for node in cluster.nodes if ETCD in node.labels))
     if labelled:
-        return Etcd(Place(labelled, servers.outside), f"node label {ETCD}")
-    nodes = [node for node in cluster.nodes if node.name in servers.nodes]
+        return Etcd(Place(labelled, api_servers.outside), f"node label {ETCD}")
+    nodes = [node for node in cluster.nodes if node.name in api_servers.nodes]
     if _share_database(nodes):
         return Etcd(Place(), "", "K3s servers without the etcd role use an external datastore, assumed always up")
-    beside = Etcd(servers, "control-plane nodes")
-    if hosts or len(servers.nodes) + servers.outside == 1:
-        return beside
+    stacked = Etcd(api_servers, "control-plane nodes")
+    if hosts or len(api_servers.nodes) + api_servers.outside == 1:
+        return stacked
     if any(MICROK8S in node.labels for node in nodes):
-        return beside._replace(assumed=_dqlite(len(nodes)))
-    return beside._replace(assumed="assumed to run on every control-plane node; the input does not show it")
+        return stacked._replace(assumed=_dqlite(len(nodes)))
+    return stacked._replace(assumed="assumed to run on every control-plane node; the input does not show it")
 
 
-def _by_address(cluster: Cluster, servers: Place, hosts: Sequence[str]) -> Etcd:
-    """Where the *hosts* of ``--etcd-servers`` are.
+def _by_address(cluster: Cluster, api_servers: Place, hosts: Sequence[str]) -> Etcd:
+    """Locate etcd from the *hosts* in ``--etcd-servers``.
 
-    Names that no node has may be those of the control plane's nodes in another network, if there are as many.
+    If no host matches a node and there is one per API server, they are assumed to be the control-plane nodes' names in
+    another network.
     """
     source, nodes = "the API server's --etcd-servers flag", _nodes_by_host(hosts, cluster)
-    place = _place(nodes)
-    if not place.outside:
-        return Etcd(place, source)
-    if not place.nodes and len(hosts) == len(servers.nodes) and not any(_is_ip(host) for host in hosts):
-        return Etcd(servers, source, f"{listed(hosts, 3)} are assumed to be the control-plane nodes")
-    strangers = [host for host, node in nodes.items() if not node]
-    members = f"its member{'s' if len(strangers) > 1 else ''} at {listed(strangers, 3)}"
-    verbs = "are external and" if len(strangers) > 1 else "is external and"
-    return Etcd(place, source, f"{members} {verbs} assumed always up")
+    locations = _place(nodes)
+    if not locations.outside:
+        return Etcd(locations, source)
+    if not locations.nodes and len(hosts) == len(api_servers.nodes) and not any(_is_ip(host) for host in hosts):
+        return Etcd(api_servers, source, f"{listed(hosts, 3)} are assumed to be the control-plane nodes")
+    external = [host for host, node in nodes.items() if not node]
+    members = f"its member{'s' if len(external) > 1 else ''} at {listed(external, 3)}"
+    verbs = "are external and" if len(external) > 1 else "is external and"
+    return Etcd(locations, source, f"{members} {verbs} assumed always up")
 
 
 def _share_database(servers: Collection[Node]) -> bool:
-    """Whether *servers* without a role for etcd keep the cluster's state in a database outside, so that one is enough.
+    """Return True if K3s *servers* without the etcd role must share an external datastore, so one is enough.
 
-    K3s gives servers with embedded etcd that role, and its SQLite cannot serve several servers (docs.k3s.io/datastore).
+    K3s gives that role to servers with embedded etcd, and SQLite supports only one server (docs.k3s.io/datastore).
     """
     return len(servers) > 1 and all("+k3s" in node.kubelet_version for node in servers)
 
 
-def _dqlite(servers: int) -> str:
-    """What is assumed of the voters of dqlite, which MicroK8s has in place of etcd; empty where all of them vote.
+def _dqlite(node_count: int) -> str:
+    """Describe the assumed voters of MicroK8s' dqlite, or return "" if all nodes are known to vote.
 
-    It keeps three voters, and only one in a smaller cluster (minVoters in go-dqlite app/roles.go).
+    dqlite keeps three voters, and only one in a smaller cluster (minVoters in go-dqlite app/roles.go).
     """
-    if servers == 3:
+    if node_count == 3:
         return ""
-    voters = "one voter" if servers < 3 else "three voters"
+    voters = "one voter" if node_count < 3 else "three voters"
     return (
-        f"MicroK8s uses dqlite with {voters}, which the input does not identify; all {servers} nodes are assumed to "
+        f"MicroK8s uses dqlite with {voters}, which the input does not identify; all {node_count} nodes are assumed to "
         "vote"
     )
 
@@ -227,15 +242,15 @@ def _dqlite(servers: int) -> str:
 
 
 def _programs(pods: Iterable[Pod]) -> dict[str, list[Pod]]:
-    """The pods that are part of this cluster's control plane, by the programs that they run.
+    """Group this cluster's control plane pods by container name.
 
-    Static pods are. Others may be a second scheduler or, in namespaces of their own, the control plane of another
-    cluster; only an API server in kube-system is this one's.
+    These are static pods, and API servers in kube-system. Other pods may be a second scheduler or another cluster's
+    hosted control plane.
     """
     by_program: dict[str, list[Pod]] = {}
     for pod in pods:
-        own = pod.template.namespace == "kube-system"
-        if pod.node_name and (pod.static or own) and pod.phase not in ("Succeeded", "Failed"):
+        in_kube_system = pod.template.namespace == "kube-system"
+        if pod.node_name and (pod.static or in_kube_system) and pod.phase not in ("Succeeded", "Failed"):
             for container in pod.template.containers:
                 if pod.static or container.name == API_SERVER:
                     by_program.setdefault(container.name, []).append(pod)
@@ -243,14 +258,14 @@ def _programs(pods: Iterable[Pod]) -> dict[str, list[Pod]]:
 
 
 def _etcd_hosts(pod: Pod) -> Iterator[str]:
-    """The hosts that ``--etcd-servers`` of an API server names."""
+    """Yield the hosts in the ``--etcd-servers`` flag of an API server pod."""
     for urls in ETCD_SERVERS.findall(command_line(pod.template.manifest.get("spec") or {}, (API_SERVER,))):
         for url in urls.split(","):
             yield urlsplit(url).hostname or ""
 
 
 def _nodes_by_host(hosts: Sequence[str], cluster: Cluster) -> dict[str, str]:
-    """The node that has each of the addresses or names *hosts*, itself or by a pod on it; empty where none has it."""
+    """Map each address or host name to the node that has it or runs a pod that has it, or to ""."""
     if not hosts:
         return {}
     known = {_normal(ip): pod.node_name for pod in cluster.pods for ip in pod.ips}
@@ -259,13 +274,12 @@ def _nodes_by_host(hosts: Sequence[str], cluster: Cluster) -> dict[str, str]:
 
 
 def _place(nodes: Mapping[str, str]) -> Place:
-    """Where the hosts are whose *nodes* were found."""
+    """Summarise a host-to-node mapping. Hosts without a node count as outside the cluster."""
     names = list(nodes.values())
     return Place(tuple(sorted({name for name in names if name})), names.count(""))
 
 
 def _normal(address: str) -> str:
-    """One way to write an IP address or a host name."""
     return str(ip_address(address)) if _is_ip(address) else address.lower().rstrip(".")
 
 

@@ -1,7 +1,7 @@
-"""A KubeSchedulerConfiguration file as scheduler profiles.
+"""Convert a KubeSchedulerConfiguration into scheduler profiles.
 
-Every node is filtered and scored, whatever ``percentageOfNodesToScore`` says: 0 and 100 are taken as they are, and any
-other value is listed as not modelled. So are extenders, and settings of plugins that change no placement here.
+Every node is filtered and scored, so a ``percentageOfNodesToScore`` other than 0 or 100 is reported as not modelled. So
+are extenders, and plugin settings that do not affect simulated placement.
 """
 
 from collections.abc import Sequence
@@ -36,13 +36,13 @@ _OTHERS = (_GATES, "PrioritySort", _PREEMPTION, "DefaultBinder", "DynamicResourc
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SchedulerConfiguration:
-    """The profiles of a file, and what in it changes nothing here."""
+    """The profiles of a configuration file, and its settings that are not simulated."""
 
     profiles: tuple[Profile, ...]
     unmodelled: tuple[Unmodelled, ...] = ()
 
     def profile(self, scheduler_name: str = "default-scheduler") -> Profile:
-        """The profile that pods with this ``schedulerName`` are placed by."""
+        """Return the profile for pods with this ``schedulerName``. Raises ScenarioError if there is none."""
         for profile in self.profiles:
             if profile.scheduler_name == scheduler_name:
                 others = tuple(other.scheduler_name for other in self.profiles if other is not profile)
@@ -52,23 +52,22 @@ class SchedulerConfiguration:
 
 
 def read_scheduler_configuration(path: str | Path, digests: dict[str, str] | None = None) -> SchedulerConfiguration:
-    """The profiles a KubeSchedulerConfiguration file describes.
-
-    Raises ScenarioError (file, line, path) for unknown fields, plugins and values.
-    """
+    """Read a KubeSchedulerConfiguration file. Raises ScenarioError for unknown fields, plugins and values."""
     return scheduler_configuration_of(read_one(path, digests))
 
 
 def scheduler_configuration_of(document: Document) -> SchedulerConfiguration:
-    """The same for a *document* that is read already."""
+    """Convert a KubeSchedulerConfiguration document. Raises ScenarioError for unknown fields, plugins and values."""
     return _Reader(document).configuration()
 
 
 class _Reader:
+    """Converts one document and collects its unmodelled settings."""
+
     def __init__(self, document: Document):
         self._document = document
-        self._weights = weights_of(DEFAULT_PROFILE)  # asked for here, as plugins may be registered later
-        self._plugins_at: dict[str, tuple[str, ...]] = {  # the points that gxsim's profile can tell apart
+        self._weights = weights_of(DEFAULT_PROFILE)  # looked up late, because plugins may be registered after import
+        self._plugins_at: dict[str, tuple[str, ...]] = {  # the extension points that a Profile distinguishes
             "preEnqueue": (_GATES,),
             "filter": filters_of(DEFAULT_PROFILE),
             "postFilter": (_PREEMPTION,),
@@ -115,29 +114,33 @@ class _Reader:
     # ---- which plugins run -------------------------------------------------------------------------------------
 
     def _active(self, path: Steps, plugins: declared.Plugins) -> dict[str, dict[str, int]]:
-        """Point → the plugins that run there with their weights, in order."""
+        """Map each extension point to its enabled plugins and their weights, in execution order."""
         sets = {}
         for point in fields(plugins):
             name, given = point.encode_name, getattr(plugins, point.name)
             if given != declared.PluginSet() and name not in ("multiPoint", *self._plugins_at, "queueSort", "bind"):
                 self._list_unmodelled((*path, name), "determined by the plugin's filter or score setting")
             sets[name] = self._set((*path, name), given)
-        everywhere, dropped = sets["multiPoint"]
+        multi_enabled, multi_disabled = sets["multiPoint"]
         active = {}
-        for name, here in self._plugins_at.items():
-            own, without = sets[name]
-            default = {n: self._weights.get(n, 1) for n in here if not dropped & {n, "*"} or n in everywhere}
-            default |= {n: weight for n, weight in everywhere.items() if n in here}
-            unchanged = {n: w for n, w in default.items() if not without & {n, "*"} and n not in own}
-            added = {n: w for n, w in own.items() if n in here}
-            # As in the real one: a default that is enabled anew keeps its place, any other comes first.
-            active[name] = {n: w for n, w in added.items() if n not in default} | {
-                n: added.get(n, w) for n, w in default.items() if n in unchanged or n in added
+        for name, supported in self._plugins_at.items():
+            enabled, disabled = sets[name]
+            default = {
+                plugin: self._weights.get(plugin, 1)
+                for plugin in supported
+                if not multi_disabled & {plugin, "*"} or plugin in multi_enabled
             }
+            default |= {plugin: weight for plugin, weight in multi_enabled.items() if plugin in supported}
+            added = {plugin: weight for plugin, weight in enabled.items() if plugin in supported}
+            # As in kube-scheduler, a re-enabled default plugin keeps its position and any other comes first.
+            active[name] = {plugin: weight for plugin, weight in added.items() if plugin not in default}
+            for plugin, weight in default.items():
+                if plugin in added or not disabled & {plugin, "*"}:
+                    active[name][plugin] = added.get(plugin, weight)
         return active
 
     def _set(self, path: Steps, given: declared.PluginSet) -> tuple[dict[str, int], set[str]]:
-        """The enabled plugins with their weights, and the disabled ones; ``*`` stands for all."""
+        """Return the enabled plugins with their weights, and the disabled names, in which ``*`` means all."""
         for i, plugin in enumerate(given.enabled):
             self._check_name((*path, "enabled", i), plugin.name)
         for i, plugin in enumerate(given.disabled):
@@ -149,15 +152,15 @@ class _Reader:
         if name not in self._known:
             raise self._document.error((*path, "name"), f"unknown plugin {name!r}; {unknown_name(name, self._known)}")
 
-    # ---- their arguments ---------------------------------------------------------------------------------------
+    # ---- plugin arguments --------------------------------------------------------------------------------------
 
     def _configured(self, path: Steps, entry: declared.PluginConfig, profile: Profile) -> Profile:
-        """*profile* with one entry of pluginConfig applied."""
+        """Return *profile* with one ``pluginConfig`` entry applied."""
         self._check_name(path, entry.name)
-        at = (*path, "args")
+        args_path = (*path, "args")
         args: Any = None
         if entry.name in declared.ARGUMENTS:
-            args = read_typed(declared.ARGUMENTS[entry.name], self._document, entry.args, at)
+            args = read_typed(declared.ARGUMENTS[entry.name], self._document, entry.args, args_path)
         match args:
             case declared.NodeResourcesFitArgs():
                 return replace(
@@ -171,7 +174,9 @@ class _Reader:
                 return replace(profile, balanced_resources=names or profile.balanced_resources)
             case declared.NodeAffinityArgs():
                 affinity = args.added_affinity
-                self._check_pod_fields((*at, "addedAffinity"), 2, affinity={"nodeAffinity": to_builtins(affinity)})
+                self._check_pod_fields(
+                    (*args_path, "addedAffinity"), 2, affinity={"nodeAffinity": to_builtins(affinity)}
+                )
                 preferred = (
                     PreferredNodeTerm(term.weight, node_selector_term(term.preference))
                     for term in affinity.preferred or ()
@@ -182,7 +187,7 @@ class _Reader:
             case declared.PodTopologySpreadArgs():
                 constraints = args.default_constraints
                 self._check_pod_fields(
-                    (*at, "defaultConstraints"), 1, topologySpreadConstraints=to_builtins(constraints)
+                    (*args_path, "defaultConstraints"), 1, topologySpreadConstraints=to_builtins(constraints)
                 )
                 system = args.defaulting_type == "System"
                 spread = SYSTEM_SPREAD if system else tuple(map(topology_spread_constraint, constraints))
@@ -197,18 +202,18 @@ class _Reader:
         return profile
 
     def _check_pod_fields(self, path: Steps, depth: int, **spec: Any) -> None:
-        """Raise what an API server refuses in a pod's *spec*; *path* is here what stands *depth* steps down there."""
+        """Validate *spec* as pod scheduling fields. In an error, *path* replaces the first *depth* path steps."""
         for violation in scheduling_violations("", spec):
             raise self._document.error((*path, *steps(violation.path)[depth:]), violation.message)
 
-    # ---- what changes nothing ----------------------------------------------------------------------------------
+    # ---- unmodelled settings -----------------------------------------------------------------------------------
 
     def _list_percentage(self, path: Steps, percentage: int) -> None:
         if percentage not in (0, 100):
             self._list_unmodelled((*path, "percentageOfNodesToScore"), "every node is scored")
 
     def _list_changed(self, path: Steps, given: Struct, names: Sequence[str], reason: str) -> None:
-        """List the fields called *names* that do not have their default; *reason* may name the field as ``{}``."""
+        """Report each field in *names* that differs from its default. ``{}`` in *reason* becomes the field name."""
         for field in fields(given):
             if field.name in names and getattr(given, field.name) != field.default:
                 self._list_unmodelled((*path, field.encode_name), reason.format(field.encode_name))

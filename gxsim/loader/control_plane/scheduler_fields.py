@@ -20,8 +20,8 @@ Positive = Annotated[int, Meta(ge=1, lt=2**31, description="a positive 32-bit in
 NotNegative = Annotated[int, Meta(ge=0, description="a non-negative integer")]
 Percentage = Annotated[int, Meta(ge=0, le=100, description="a percentage from 0 to 100")]
 UpTo10 = Annotated[int, Meta(ge=0, le=10, description="an integer from 0 to 10")]
-UpTo100 = Annotated[int, Meta(ge=0, le=100, description="an integer from 0 to 100")]  # of a weight, 0 means 1
-# A hundred times the weight is a total score, which the scheduler keeps in 32 bits; 0 means 1.
+UpTo100 = Annotated[int, Meta(ge=0, le=100, description="an integer from 0 to 100")]  # as a weight, 0 means 1
+# The scheduler stores 100 times the weight in 32 bits. 0 means 1.
 PluginWeight = Annotated[int, Meta(ge=0, le=2**31 // 100, description=f"an integer weight up to {2**31 // 100}")]
 
 
@@ -87,7 +87,9 @@ class PodTopologySpreadArgs(Header):
     def __post_init__(self) -> None:
         if self.defaulting_type == "System" and self.default_constraints:
             raise ValueError("defaultConstraints require defaultingType: List; set it or remove them")
-        if any(max(one.max_skew, one.min_domains or 0) >= 2**31 for one in self.default_constraints):
+        if any(
+            max(constraint.max_skew, constraint.min_domains or 0) >= 2**31 for constraint in self.default_constraints
+        ):
             raise ValueError("maxSkew and minDomains must be 32-bit integers")
         if any(constraint.label_selector for constraint in self.default_constraints):
             raise ValueError("a default constraint must not set labelSelector; it is derived from the pod's Services")
@@ -157,7 +159,7 @@ class Plugins(Fields):
 
 
 class PluginConfig(Fields):
-    """``args`` have the type that the plugin's name says."""
+    """The arguments of one plugin. Their type depends on ``name``."""
 
     name: str
     args: dict[str, Any] = field(default_factory=dict)

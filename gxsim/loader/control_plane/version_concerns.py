@@ -1,4 +1,4 @@
-"""Where a rule of ``versions.RULES`` matters: the objects and faults of an input for which answers list it."""
+"""Decide whether a rule in ``versions.RULES`` affects an input, so that answers mention only relevant rules."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -12,25 +12,25 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.scenario import Scenario
 
-# Actions of faults by words that their other names have too; engine/fault_*.py declares them.
+# Substrings of fault actions that also match their aliases. gxsim.simulation.faults declares the actions.
 REBOOTS = ("reboot", "node-restart")
 ROLLOUTS = ("roll", "undo")
 SHORTAGES = ("fill", "memory")
 OUTAGES = ("partition", "component-stop", "quorum-loss", "zone", "region")
 NODE_STOPS = ("node-stop", "node_stop", "node-crash", "node_crash", "poweroff", "kubelet", *REBOOTS)
-RESIZING = ("PodResizePending", "PodResizeInProgress")  # conditions of pods
+RESIZING = ("PodResizePending", "PodResizeInProgress")  # pod conditions
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Question:
-    """What a user gave: the cluster, the documents of its objects, and the Scenario if there is one."""
+    """The input that version rules are checked against: the cluster, its documents and any Scenario."""
 
     cluster: Cluster = field(default_factory=Cluster)
     documents: Sequence[Document] = ()
     scenario: Scenario | None = None
 
     def faults(self, *words: str) -> list[Fault]:
-        """The faults, and steps of workflows, whose action has one of the *words*."""
+        """Return the faults and workflow steps whose action contains any of *words*."""
         faults = list(self.scenario.faults) if self.scenario else []
         for fault in faults:
             faults += fault.steps
@@ -38,7 +38,7 @@ class Question:
 
 
 class Concern(NamedTuple):
-    """One line to list; the fields are those of a Note. Without a subject it is about the rule's own values."""
+    """The fields of a Note about a rule. An empty ``subject`` refers to the rule's own values."""
 
     subject: str = ""
     source: str = ""
@@ -49,76 +49,79 @@ Concerns = Callable[[Question], list[Concern]]
 
 
 def answers_about(about: str) -> Concerns:
-    """The answers that rest on *about*, whatever the input has."""
-    return lambda question: [Concern(about=about)]
+    """Return a finder that reports the rule for any input, in answers on the topic *about*."""
+    return lambda context: [Concern(about=about)]
 
 
-def shortages(question: Question) -> list[Concern]:
-    """Every answer where a fault takes memory or disk, else those about pressure."""
-    return [Concern(about="" if question.faults(*SHORTAGES) else ABOUT_PRESSURE)]
+def shortages(context: Question) -> list[Concern]:
+    """Report the rule in every answer if a fault consumes memory or disk, otherwise only under node pressure."""
+    return [Concern(about="" if context.faults(*SHORTAGES) else ABOUT_PRESSURE)]
 
 
-def kubelet_restarts(question: Question) -> list[Concern]:
-    return [Concern()] if question.faults("kubelet") else []
+def kubelet_restarts(context: Question) -> list[Concern]:
+    """Report the rule if a fault affects a kubelet."""
+    return [Concern()] if context.faults("kubelet") else []
 
 
-def reboots(question: Question) -> list[Concern]:
-    return [Concern()] if question.faults(*REBOOTS) else []
+def reboots(context: Question) -> list[Concern]:
+    """Report the rule if a fault reboots a node."""
+    return [Concern()] if context.faults(*REBOOTS) else []
 
 
-def local_schedules(question: Question) -> list[Concern]:
-    """Runs on a clock, if a CronJob without a time zone starts at some hours or on some days only."""
-    for cron in (workload.cron for workload in question.cluster.workloads):
+def local_schedules(context: Question) -> list[Concern]:
+    """Report the rule if an active CronJob without a time zone runs only at certain hours or on certain days."""
+    for cron in (workload.cron for workload in context.cluster.workloads):
         if cron is None or cron.time_zone or cron.suspend or cron.schedule.startswith((EVERY, "@hourly")):
             continue
         if cron.schedule.split()[1:] != ["*"] * 4:
-            return [Concern(about="" if question.scenario else ABOUT_RUN_TIMES)]
+            return [Concern(about="" if context.scenario else ABOUT_RUN_TIMES)]
     return []
 
 
-def storage_capacities(question: Question) -> list[Concern]:
-    return [Concern()] if question.cluster.csi_storage_capacities else []
+def storage_capacities(context: Question) -> list[Concern]:
+    """Report the rule if the cluster has CSIStorageCapacity objects."""
+    return [Concern()] if context.cluster.csi_storage_capacities else []
 
 
-def parallel_rollouts(question: Question) -> list[Concern]:
-    """The StatefulSets with ``podManagementPolicy: Parallel`` that a manifest changes, or that a fault may roll out."""
+def parallel_rollouts(context: Question) -> list[Concern]:
+    """Report each StatefulSet with ``podManagementPolicy: Parallel`` that a manifest or fault may roll out."""
     return [
         Concern(f"StatefulSet {workload.key}", workload.source)
-        for workload in question.cluster.workloads
+        for workload in context.cluster.workloads
         if workload.kind == "StatefulSet"
         and workload.pod_management_policy == "Parallel"
-        and (workload.live or question.faults(*ROLLOUTS))
+        and (workload.live or context.faults(*ROLLOUTS))
     ]
 
 
-def wide_outages(question: Question) -> list[Concern]:
-    """Runs in which the control plane, a zone or a side of the network is away, or servers may be."""
-    servers = {node.name for node in question.cluster.nodes if has_control_plane_label(node)}
-    named = [fault.selector.nodes for fault in question.faults(*NODE_STOPS)]
-    stops_servers = any(servers.intersection(nodes or servers) for nodes in named)
-    return [Concern("NodeControllerLeaseCircuitBreaker")] if stops_servers or question.faults(*OUTAGES) else []
+def wide_outages(context: Question) -> list[Concern]:
+    """Report the rule if a fault partitions the network or may stop the control plane, a zone or a region."""
+    control_plane_nodes = {node.name for node in context.cluster.nodes if has_control_plane_label(node)}
+    targets = [fault.selector.nodes for fault in context.faults(*NODE_STOPS)]
+    stops_control_plane = any(control_plane_nodes.intersection(nodes or control_plane_nodes) for nodes in targets)
+    return [Concern("NodeControllerLeaseCircuitBreaker")] if stops_control_plane or context.faults(*OUTAGES) else []
 
 
-def resizing_pods(question: Question) -> list[Concern]:
-    """The pods of a snapshot whose resize is not over."""
-    pods = (document for document in question.documents if document.kind == "Pod")
+def resizing_pods(context: Question) -> list[Concern]:
+    """Report each pod of the snapshot with an unfinished in-place resize."""
+    pods = (document for document in context.documents if document.kind == "Pod")
     return [Concern(subject_of(pod), pod.source) for pod in pods if _resizes(pod.value)]
 
 
 def _resizes(obj: Any) -> bool:
-    """Whether the pod *obj*, whose fields may be anything, has a condition of a resize."""
+    """Return True if the unvalidated pod *obj* has a resize condition."""
     status = obj.get("status")
     conditions = status.get("conditions") if isinstance(status, dict) else None
     return isinstance(conditions, list) and any(isinstance(c, dict) and c.get("type") in RESIZING for c in conditions)
 
 
-def features_of_newer_nodes(question: Question) -> list[Concern]:
-    """Where nodes differ in their versions: the workloads with restart rules, which older nodes may not declare."""
-    if len({release.minor for _, release in node_releases(question.cluster.nodes)}) < 2:
+def features_of_newer_nodes(context: Question) -> list[Concern]:
+    """Report the workloads with ``restartPolicyRules`` if node versions differ. Older nodes may lack the feature."""
+    if len({release.minor for _, release in node_releases(context.cluster.nodes)}) < 2:
         return []
     return [
         Concern(f"{workload.kind} {workload.key}", workload.source)
-        for workload in question.cluster.workloads
+        for workload in context.cluster.workloads
         if workload.owner is None
         and any(c.get("restartPolicyRules") for c in workload.template.manifest.get("spec", {}).get("containers") or ())
     ]

@@ -1,7 +1,8 @@
-"""The table of rules that differ between versions and distributions of Kubernetes; docs/versions.md is made of it.
+"""Rules that differ between Kubernetes versions and distributions.
 
-``assumed`` applies the values of the rows, ``feature_gates`` drops from manifests what a cluster does not have yet.
-Paths are in the repository kubernetes unless another one is named.
+docs/reference/versions.md is generated from ``RULES``. ``defaults`` applies their values, and ``apply.feature_gates``
+drops the fields that a cluster does not support yet. Source paths are in kubernetes/kubernetes unless another
+repository is named.
 """
 
 from collections.abc import Mapping
@@ -19,13 +20,13 @@ MEBIBYTE = 2**20
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rule:
-    """What *distributions* do from one version on (*since*) until another (*before*), each as minor and patch.
+    """The behaviour of ``distributions`` in the versions from ``since`` up to ``before``, each as (minor, patch).
 
-    Rows with one ``name`` exclude one another. ``values`` are fields of a Model, by their names in a file; ``setting``
-    names them together where there are several. Answers list ``effect`` for the ``concerns`` of the input: as assumed
-    if the row has values, else as not modelled. ``fields`` name the fields of objects that are listed as
-    not modelled; outside the row's versions an API server drops these. A row that ``needs_version`` does not hold
-    where the input names none.
+    Rules with the same ``name`` are mutually exclusive. ``values`` sets Model fields by their YAML names, and
+    ``setting`` is their collective name if there are several. For each of the ``concerns`` found in the input, answers
+    list ``effect``: as assumed if the rule has values, otherwise as not modelled. ``fields`` are object fields that are
+    not modelled and that the API server drops outside these versions. With ``needs_version``, the rule is skipped if
+    the input has no version.
     """
 
     name: str
@@ -46,7 +47,7 @@ class Rule:
 
     @property
     def of_kubelets(self) -> bool:
-        """Whether the version of the kubelets decides, not that of the control plane."""
+        """True if the rule depends on the version of the kubelets and not of the control plane."""
         return any(path.startswith("kubelet.") for path in self.values)
 
 
@@ -393,7 +394,7 @@ RULES = (
         source=_gate("ServiceTrafficDistribution and PreferSameTrafficDistribution"),
         fields=("trafficDistribution",),
     ),
-    # ---- what needs no line in an answer ----------------------------------------------------------------------------
+    # ---- rules that no answer mentions ------------------------------------------------------------------------------
     Rule(
         name="memory throttling",
         since=(37, 0),

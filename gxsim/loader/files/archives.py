@@ -1,4 +1,4 @@
-"""Archives and compressed files into their contents. Imported only where the input has one, as it takes its time."""
+"""Unpack archives and compressed files. Imported lazily, because the compression modules are slow to import."""
 
 import bz2
 import gzip
@@ -18,22 +18,22 @@ _OPEN: Mapping[bytes, Callable[[io.BytesIO], io.BufferedIOBase]] = {
     b"BZ": bz2.BZ2File,
     b"\xfd7": lzma.LZMAFile,
 }
-# Exports of clusters become up to 60 times as large, even with thousands of pods that are alike.
+# Cluster exports expand up to 60 times, even with thousands of similar pods.
 MOST_TIMES, SMALL_BYTES = 200 * TIMES, (8 << 20) * TIMES
 _CHUNK_BYTES = 4 << 20
 _CUT_OFF = (EOFError, OSError, zlib.error, lzma.LZMAError, tarfile.TarError, zipfile.BadZipFile, ValueError)
 
 
 def check_growth(name: str, packed_bytes: int, unpacked_bytes: int) -> None:
-    """Raise ScenarioError where the file or folder *name* has become far larger than any export does."""
+    """Raise ScenarioError if the file or folder *name* expands far more than any real export does."""
     if unpacked_bytes > max(SMALL_BYTES, MOST_TIMES * packed_bytes):
         raise ScenarioError(name, f"expands to more than {MOST_TIMES} times its compressed size{RAISE}")
 
 
 def decompressed(name: str, data: bytes, packed_bytes: int) -> bytes:
-    """*data*, which begins like a compressed file, as it was before; raises ScenarioError where it is damaged.
+    """Decompress gzip, bzip2 or xz *data*. Raises ScenarioError if it is corrupt or expands too much.
 
-    *packed_bytes* is the size of the file on the disk that holds it.
+    *packed_bytes* is the size of the outermost file on disk.
     """
     try:
         with _OPEN[data[:2]](io.BytesIO(data)) as file:
@@ -43,9 +43,9 @@ def decompressed(name: str, data: bytes, packed_bytes: int) -> bytes:
 
 
 def members(name: str, data: bytes, packed_bytes: int) -> Iterator[tuple[str, bytes | None]]:
-    """Name and content of each file in the archive *data*, None of a symbolic link.
+    """Yield the name and content of each file in a zip or tar archive. A symbolic link has content None.
 
-    Raises ScenarioError where it cannot be read.
+    Raises ScenarioError if the archive cannot be read.
     """
     try:
         unpacked_bytes = 0
@@ -53,14 +53,14 @@ def members(name: str, data: bytes, packed_bytes: int) -> Iterator[tuple[str, by
             unpacked_bytes += len(content or b"")
             check_growth(name, packed_bytes, unpacked_bytes)
             yield member, content
-    except RuntimeError:  # what zipfile raises for want of a password
+    except RuntimeError:  # zipfile raises this if a password is needed
         raise ScenarioError(name, "the archive is password-protected; extract it and pass the folder") from None
     except _CUT_OFF:
         raise _damaged(name) from None
 
 
 def _content(name: str, file: IO[bytes] | io.BufferedIOBase, packed_bytes: int) -> bytes:
-    """All of *file*; raises ScenarioError where it goes on and on."""
+    """Read all of *file*. Raises ScenarioError once it exceeds the expansion limit."""
     chunks = list[bytes]()
     while chunk := file.read(_CHUNK_BYTES):
         chunks.append(chunk)
@@ -79,7 +79,7 @@ def _of_tar(name: str, data: bytes, packed_bytes: int) -> Iterator[tuple[str, by
                 yield member.name, _content(name, content, packed_bytes)
             elif member.issym():
                 yield member.name, None
-        # tarfile takes a header that is missing, cut or damaged for the end, which is a block of zeros.
+        # tarfile treats a missing or damaged header as the end of the archive. The real end is a block of zeros.
         if not data.startswith(bytes(tarfile.BLOCKSIZE), archive.offset):
             raise _damaged(name)
 

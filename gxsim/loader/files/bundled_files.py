@@ -1,6 +1,6 @@
-"""Files that are read only when a Case is made or run, kept for machines that do not have them.
+"""Record files that are read late, so that worker machines without the user's disk can replay them.
 
-They are traces, manifests that a fault applies, and the rule files of a prometheus.yml.
+These are traces, manifests that a fault applies, and the rule files of a prometheus.yml.
 """
 
 from collections.abc import Callable, Iterator
@@ -12,14 +12,14 @@ from typing import Any, TypeVar
 from gxsim.errors import ScenarioError
 
 T = TypeVar("T")
-Carried = dict[tuple[str, str], Any]  # by purpose and path: what reading gave, or its error
+Carried = dict[tuple[str, str], Any]  # (purpose, path) -> the result of reading, or its error
 
 _CARRIED: ContextVar[tuple[Carried, bool] | None] = ContextVar("carried", default=None)
 
 
 @contextmanager
 def carrying(files: Carried, *, has_disk: bool) -> Iterator[None]:
-    """Within, what is read is added to *files* where the machine *has the disk* of the user, else taken from them."""
+    """Record reads in *files* within this context if the machine *has_disk*. Otherwise replay them from *files*."""
     token = _CARRIED.set((files, has_disk))
     try:
         yield
@@ -28,7 +28,7 @@ def carrying(files: Carried, *, has_disk: bool) -> Iterator[None]:
 
 
 def carried(purpose: str, path: Path, read: Callable[[], T]) -> T:
-    """What *read* gives of *path*, or gave where the file is; raises ScenarioError."""
+    """Call *read* for *path*, or replay its recorded result within ``use_bundle``. Raises ScenarioError."""
     if (context := _CARRIED.get()) is None:
         return read()
     (files, has_disk), key = context, (purpose, path.as_posix())

@@ -1,4 +1,4 @@
-"""Inputs that are nearly equal, as the two sides of a change: what they have in common is read and checked once."""
+"""Cache loading results across nearly equal inputs, such as the two sides of a diff."""
 
 from collections.abc import Hashable, Iterator
 from contextlib import contextmanager
@@ -6,14 +6,14 @@ from contextvars import ContextVar
 from typing import Any
 
 _KNOWN: ContextVar[dict[str, dict[Hashable, Any]] | None] = ContextVar("known", default=None)
-_OF_OBJECTS = ("stored", "objects", "fields")  # the steps that take one object each; they have no key in common
+_OF_OBJECTS = ("stored", "objects", "fields")  # per-object steps; their keys never collide
 
 
 @contextmanager
 def equal_parts_read_once(objects: dict[Hashable, Any] | None = None) -> Iterator[None]:
-    """Let the inputs that are loaded within share the results of equal files and objects.
+    """Share the results for equal files and objects among all inputs loaded in this context.
 
-    Those of objects are kept in *objects*, if that is given, for a later time.
+    If *objects* is given, per-object results are stored in it and outlive the context.
     """
     token = _KNOWN.set({} if objects is None else dict.fromkeys(_OF_OBJECTS, objects))
     try:
@@ -23,6 +23,6 @@ def equal_parts_read_once(objects: dict[Hashable, Any] | None = None) -> Iterato
 
 
 def results_of(step: str) -> dict[Hashable, Any] | None:
-    """Where a *step* of loading keeps its results for the next input; None where there will be none."""
-    known = _KNOWN.get()
-    return None if known is None else known.setdefault(step, {})
+    """Return the cache of one loading *step*, or None outside ``shared_load_cache``."""
+    caches = _KNOWN.get()
+    return None if caches is None else caches.setdefault(step, {})

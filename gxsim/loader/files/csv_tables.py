@@ -1,4 +1,4 @@
-"""Reads CSV files in any encoding, compressed or not. ``gxsim.util.csv_table`` parses them."""
+"""Read CSV files in any encoding, compressed or not. ``gxsim.util.csv_table`` parses them."""
 
 from collections.abc import Sequence
 from pathlib import Path

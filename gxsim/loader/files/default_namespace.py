@@ -1,4 +1,4 @@
-"""The namespace of manifests that name none, as ``kubectl apply -n`` and Helm give it."""
+"""Default the namespace of manifests that omit it, as ``kubectl apply -n`` and Helm do."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -9,13 +9,13 @@ from gxsim.kube.apiserver.kinds import kind_of
 from gxsim.kube.apiserver.versions import in_current_version
 
 _NAMESPACE: ContextVar[str] = ContextVar("namespace", default="")
-_NEVER_APPLIED = ("gxsim/", ".config.k8s.io/")  # in the apiVersion of gxsim's own files, and those of other tools
-_OF_CLUSTER = ("Cluster", "CustomResource", "AdminNetworkPolicy", "BaselineAdminNetworkPolicy")  # kinds begin so
+_NEVER_APPLIED = ("gxsim/", ".config.k8s.io/")  # apiVersion parts of gxsim's and other tools' config files
+_OF_CLUSTER = ("Cluster", "CustomResource", "AdminNetworkPolicy", "BaselineAdminNetworkPolicy")  # prefixes of kinds
 
 
 @contextmanager
 def applied_in(namespace: str) -> Iterator[None]:
-    """Let the manifests that are read within belong to *namespace*, unless they name one."""
+    """Put manifests without a namespace into *namespace* while reading in this context."""
     token = _NAMESPACE.set(namespace)
     try:
         yield
@@ -24,12 +24,15 @@ def applied_in(namespace: str) -> Iterator[None]:
 
 
 def applied_namespace() -> str:
-    """The namespace of ``applied_in``; empty outside of it."""
+    """Return the namespace set by ``use_default_namespace``, or "" outside that context."""
     return _NAMESPACE.get()
 
 
 def in_namespace(value: Any, namespace: str) -> Any:
-    """*value* as it is applied in *namespace*; of unknown kinds only the name tells that they belong to none."""
+    """Return *value* with *namespace* set if it is a namespaced object without one.
+
+    The scope of an unknown kind is guessed from its name.
+    """
     if not namespace or not isinstance(value, dict) or not isinstance(metadata := value.get("metadata"), dict):
         return value
     if metadata.get("namespace") or not all(isinstance(value.get(key), str) for key in ("apiVersion", "kind")):

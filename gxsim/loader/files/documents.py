@@ -1,4 +1,4 @@
-"""Texts into documents that know their lines: each object of a file, of a list, of a stream."""
+"""Parse YAML and JSON into Documents, one per object, that know the line of each field."""
 
 import functools
 import hashlib
@@ -14,15 +14,13 @@ import msgspec
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.decoding import read_json
 from gxsim.kube.apiserver.field_errors import Violation
-from gxsim.kube.apiserver.identity import Identity, identity
-from gxsim.kube.apiserver.kinds import KINDS, kind_of
+from gxsim.kube.apiserver.kinds import KINDS, Identity, identity, kind_of
 from gxsim.kube.apiserver.live_types import wrong_type
 from gxsim.kube.apiserver.versions import in_current_version
 from gxsim.loader.files.cache import results_of
 from gxsim.loader.files.default_namespace import applied_namespace, in_namespace
 from gxsim.loader.files.files import LARGE_BYTES, STDIN, SUFFIXES, Passage, Text, large_file, skipped, texts
-from gxsim.loader.files.pagination import Pages
-from gxsim.loader.files.snapshot_header import origin_of
+from gxsim.loader.files.pagination import Pages, origin_of
 from gxsim.loader.files.strip_fields import drop_unread
 from gxsim.loader.usage_formats.detect import QueriedUsage, is_usage, read_usage
 from gxsim.loader.usage_formats.series import USAGE_SERIES, UsageFile
@@ -34,11 +32,11 @@ from gxsim.util.interning import SharedParts
 
 __all__ = ["STDIN", "SUFFIXES", "Document", "dotted_path", "read", "read_one", "steps", "subject_of"]
 
-VARIABLE = re.compile(rb"\$\{(?P<inner>(?P<name>\w+)(?::?[=-](?P<default>[^{}\n]*))?)\}")  # with a default as in sh
+VARIABLE = re.compile(rb"\$\{(?P<inner>(?P<name>\w+)(?::?[=-](?P<default>[^{}\n]*))?)\}")  # default as in sh
+_MESSAGE = re.compile(rb"(Warning|error|Error from server)\b.*: |[EW]\d{4} ")  # kubectl's stderr
+_CONFLICT = re.compile(rb"^<{7} ", re.MULTILINE)
 # What `kubectl cluster-info dump` prints between its objects, and in some versions after them
 # (k8s.io/kubectl/pkg/cmd/clusterinfo/clusterinfo_dump.go).
-_MESSAGE = re.compile(rb"(Warning|error|Error from server)\b.*: |[EW]\d{4} ")  # of kubectl, on standard error
-_CONFLICT = re.compile(rb"^<{7} ", re.MULTILINE)
 _LOGS = re.compile(
     rb"^==== START logs .*?^==== END logs [^\n]*$|^Cluster info dumped to standard output$", re.MULTILINE | re.DOTALL
 )
@@ -48,16 +46,16 @@ _GAP = re.compile(rb"[ \t\r\n,]*")
 _ITEMS = re.compile(rb'"items"\s*:\s*\[\s*')
 _JSON = re.compile(rb"[ \t\r\n]*[{\[]")
 _ARRAY_OF_OBJECTS = re.compile(rb"\[\s*[{\]]")
-# What ends in a file when kubectl fails, or is asked without -o json.
+# What ends up in a file when kubectl fails or runs without -o json.
 _PRINTED = re.compile(
     rb"\s*(?:(?P<error>(?:Error from server|error:|Unable to connect to the server|The connection to the server)[^\n]*)"
     rb"|(?P<table>NAME(?:SPACE)? +[A-Z][^\n]*)|(?P<description>Name:  +[^\n]*\n\w+:  )"
-    # `kubectl cluster-info dump` before version 1.14: Go's names of all fields, and no kinds.
+    # `kubectl cluster-info dump` before 1.14 prints Go field names and no kinds.
     rb"|(?P<internal>\{[^{}\[\]]*\"Items\": (?:\[|null)))"
 )
 # Custom resources and their definitions in a troubleshoot.sh support bundle.
 _BUNDLED_CUSTOM_RESOURCES = re.compile(r"(?:^|/)cluster-resources/custom-resource(?:s/|-definitions\.)")
-_WRITTEN_BY_HAND = 1 << 20  # longer JSON comes from a program, which gives no field twice
+_WRITTEN_BY_HAND = 1 << 20  # larger JSON is generated, so it has no duplicate keys
 _LINE_END = b"\n"
 _DAMAGED = "the snapshot is corrupt; save it again"
 _ENDS_EARLY = "the file is truncated; save it again"
@@ -69,16 +67,15 @@ _RESOURCES = {
     **{kind.name.lower(): kind for kind in KINDS.values()},
     **{name: KINDS[kind] for name, kind in _SHORT.items()},
 }
-SUGGESTED_PATCH = "# Suggested by gxsim."  # begins the patches that --out writes, which are no input in a folder
+SUGGESTED_PATCH = "# Suggested by gxsim."  # first line of the patches that --out writes; skipped in folders
 
 
 class Document:
-    """One document of a file: its value, and where each of its fields stands.
+    """One parsed document, with the location of its fields.
 
-    Only ``at`` searches for the line of a field. ``value`` is never changed, as documents share what they have in
-    common. ``named`` says that the user named the file itself, not a folder or archive around it. ``origin`` is what
-    the snapshot around the document says about itself, None in any other file. ``kind`` is that of the object, if
-    it names one, ``is_live`` whether it is as a server returned it.
+    ``value`` must never be mutated, because documents share equal parts. Field lines are looked up on demand. ``named``
+    is True if the user named the file itself and not a folder or archive. ``origin`` is the header of the enclosing
+    snapshot, or None. ``kind`` is "" if the value has none. ``is_live`` is True if an API server returned the object.
     """
 
     __slots__ = ("_identity", "_node", "_raw", "file", "is_live", "kind", "line", "named", "origin", "value")
@@ -110,11 +107,11 @@ class Document:
         return f"<Document {self.source}>"
 
     def with_value(self, value: Any) -> "Document":
-        """Another *value* that stands where this one does."""
+        """Return a document with a new *value* and the same source location."""
         return Document(value, self.file, self._node, self.line, raw=self._raw, named=self.named, origin=self.origin)
 
     def in_file(self, text: Text) -> "Document":
-        """The same document in *text*, which has the content of its own file."""
+        """Return this document attributed to *text*, a file with identical content."""
         if (text.name, text.named) == (self.file, self.named):
             return self
         return Document(
@@ -123,7 +120,7 @@ class Document:
 
     @property
     def identity(self) -> Identity | None:
-        """What tells the object from all others, in today's version of its kind; None where it is none."""
+        """The object's group, kind, namespace and name in its current API version, or None if it is not an object."""
         if self._identity is None and isinstance(self.value, dict):
             is_object = isinstance(self.value.get("apiVersion"), str) and isinstance(self.value.get("kind"), str)
             self._identity = identity(in_current_version(self.value)) if is_object else None
@@ -134,25 +131,25 @@ class Document:
         return f"{self.file}:{self.line}"
 
     def written_at(self, path: Sequence[str | int]) -> tuple["Document", tuple[str | int, ...]]:
-        """The document in whose file the field at *path* stands, and its path there: this one, unless it is patched."""
+        """Return the document that defines the field at *path*, and the path there. Only patched documents redirect."""
         return self, tuple(path)
 
     def at(self, path: Sequence[str | int]) -> str:
-        """``file:line`` of the field at *path*, or of the nearest parent that has one."""
+        """Return ``file:line`` of the field at *path*, or of its nearest existing parent."""
         document, path = self.written_at(path)
         return f"{document.file}:{document.line + document._lines_to(path)}"
 
     def text_at(self, path: Sequence[str | int]) -> str:
-        """The scalar at *path* as a YAML file writes it; empty where that is not known."""
+        """Return the YAML source text of the scalar at *path*, or "" if it is unknown."""
         text = getattr(self._node_at(path), "value", None)
         return text if isinstance(text, str) else ""
 
     def is_block_at(self, path: Sequence[str | int]) -> bool:
-        """Whether the scalar at *path* is written after ``|``, so that its lines are those of the file."""
+        """Return True if the scalar at *path* is a literal block (``|``), so its lines match those of the file."""
         return getattr(self._node_at(path), "style", None) == "|"
 
     def _lines_to(self, path: Sequence[str | int]) -> int:
-        """The lines from the first of the document to the field at *path*, or to its nearest parent."""
+        """Count the lines from the start of the document to the field at *path*, or to its nearest parent."""
         if self._raw is not None:
             text = bytes(self._raw).decode()
             return _lines_before(text, path) if text else 0
@@ -160,13 +157,13 @@ class Document:
         return int(nodes[-1].start_mark.line - nodes[0].start_mark.line) if nodes else 0
 
     def _node_at(self, path: Sequence[str | int]) -> Any:
-        """The node of YAML at *path*; None where there is none."""
+        """Return the YAML node at *path*, or None."""
         document, path = self.written_at(path)
         nodes = document._nodes(path)
         return nodes[-1] if len(nodes) > len(path) else None
 
     def _nodes(self, path: Sequence[str | int]) -> list[Any]:
-        """The nodes of YAML from the document's own along *path*, as far as there are any."""
+        """Return the YAML nodes from the root along *path*, as far as they exist."""
         if self._node is None:
             return []
         from gxsim.loader.files.yaml_values import child, node_of  # start-up time
@@ -187,22 +184,25 @@ class Document:
         return nodes
 
     def error(self, path: Sequence[str | int], problem: str) -> ScenarioError:
-        """A ScenarioError that says file, line and path of a field."""
+        """Build a ScenarioError with the file, line and path of a field."""
         where = self.at(path)
         dotted = dotted_path(self.written_at(path)[1])
         return ScenarioError(f"{where}: {dotted}" if dotted else where, problem)
 
 
 def dotted_path(path: Sequence[str | int]) -> str:
-    """``spec.faults[0].action`` for ``("spec", "faults", 0, "action")``."""
+    """Format ``("spec", "faults", 0, "action")`` as ``spec.faults[0].action``."""
     text = ""
     for step in path:
-        text += f"[{step}]" if isinstance(step, int) else f".{step}" if text else str(step)
+        if isinstance(step, int):
+            text += f"[{step}]"
+        else:
+            text += f".{step}" if text else str(step)
     return text
 
 
 def steps(path: str) -> list[str | int]:
-    """The way back: ``spec.containers[0].name`` as steps; what stands in brackets and is no number is a key."""
+    """Split a path such as ``spec.containers[0].name`` into keys and indices. Non-numeric brackets are keys."""
     return [int(step) if step.isdecimal() else step for step in re.findall(r"[^.\[\]]+", path)]
 
 
@@ -214,52 +214,53 @@ def read(
     *,
     whole: bool = False,
 ) -> list[Document]:
-    """All documents of *paths*: files, folders (recursively, in name order), archives, or ``-`` for standard input.
+    """Read all documents from *paths*: files, folders (recursively, by name), archives, or ``-`` for standard input.
 
-    Lists (``kind: List``, typed lists, bare arrays) are opened. *digests*, if given, receives the SHA-256 of each file,
-    *notes* what was skipped and what has no effect. *variables* replace ``${NAME}`` in the text, as envsubst does; a
-    name that is not among them stays. A live object with a value of a wrong type is left out, a Node is refused. Live
-    objects hold what gxsim reads, unless they are to be *whole*. Raises ScenarioError for a path that is not there or
-    text that is neither YAML nor JSON nor measured usage, which is one document.
+    Lists (``kind: List``, typed lists and bare arrays) are flattened. A usage file becomes one document. *digests*
+    receives the SHA-256 of each file, and *notes* what was skipped or has no effect. *variables* replace ``${NAME}`` as
+    envsubst does, and unknown names stay.
+
+    Live objects keep only the fields that gxsim reads, unless *whole* is set. A live object with a wrongly typed value
+    is left out, or raises if it is a Node. A missing path or unparsable text also raises ScenarioError.
     """
-    noted = [] if notes is None else notes
+    file_notes = [] if notes is None else notes
     documents: list[Document] = []
     damaged: list[tuple[Document, Violation]] = []
-    pages, shared, known = Pages(), SharedParts(), results_of("read")
+    pages, shared, cached = Pages(), SharedParts(), results_of("read")
     for path in paths:
         if isinstance(path, QueriedUsage):
             documents.append(_usage_document(str(path), path.usage))
             continue
         file_key = str(path), large_file(path), whole, *(variables or {}).items()
-        if known and file_key in known:
-            name, digest, of_file = known[file_key]
+        if cached and file_key in cached:
+            name, digest, file_documents = cached[file_key]
             if digests is not None:
                 digests[name] = digest
-            documents += of_file
+            documents += file_documents
             continue
-        for text in texts(path, noted):
+        for text in texts(path, file_notes):
             if not text.named and text.data.startswith(SUGGESTED_PATCH.encode()):
                 continue
             if (not text.data or text.data.isspace()) and str(path) != os.devnull:
                 if text.named:
                     raise ScenarioError(text.name, _EMPTY)
-                noted.append(skipped(text.name, _EMPTY))
+                file_notes.append(skipped(text.name, _EMPTY))
             has_usage = is_usage(text.data)
             printed = None if has_usage else _PRINTED.match(text.data)
             if printed and (text.named or printed["internal"]):
                 raise ScenarioError(text.name, f"expected YAML or JSON, got {_printed(printed)}")
-            digest = "" if digests is None and known is None else hashlib.sha256(text.data).hexdigest()
+            digest = "" if digests is None and cached is None else hashlib.sha256(text.data).hexdigest()
             if digests is not None:
                 digests[text.name] = digest
             if has_usage:
-                documents += _usage_documents(text, noted, whole=whole)
+                documents += _usage_documents(text, file_notes, whole=whole)
                 continue
             key = digest, whole, *implied_header(text.name).values(), Path(text.name).suffix, *(variables or {}).items()
-            if known and key in known:
-                documents += (one.in_file(text) for one in known[key])
+            if cached and key in cached:
+                documents += (document.in_file(text) for document in cached[key])
                 continue
-            first, remarks = len(documents), (len(noted), len(damaged), pages.seen)
-            for document in _parse_or_skip(text, variables or {}, noted, pages):
+            first, counts_before = len(documents), (len(file_notes), len(damaged), pages.seen)
+            for document in _parse_or_skip(text, variables or {}, file_notes, pages):
                 if _is_returned(document.value):
                     if problem := wrong_type(document.value):
                         damaged.append((document, problem))
@@ -269,10 +270,11 @@ def read(
                     if kind_of(document.value):
                         shared.add(document.value)
                 documents.append(document)
-            if known is not None and remarks == (len(noted), len(damaged), pages.seen):  # which name their file
-                known[key] = documents[first:]
+            # these name the file, so do not cache
+            if cached is not None and counts_before == (len(file_notes), len(damaged), pages.seen):
+                cached[key] = documents[first:]
                 if text.stored and text.stored == file_key[1]:
-                    known[file_key] = text.name, digest, known[key]
+                    cached[file_key] = text.name, digest, cached[key]
     pages.check()
     for document, problem in damaged:
         reason, where = f"{problem}; {_DAMAGED}", document.at(steps(problem.path))
@@ -289,12 +291,18 @@ def read(
             )
         )
     if namespace := applied_namespace():
-        return [one if one.is_live else one.with_value(in_namespace(one.value, namespace)) for one in documents]
+        return [
+            document if document.is_live else document.with_value(in_namespace(document.value, namespace))
+            for document in documents
+        ]
     return documents
 
 
 def _usage_documents(text: Text, notes: list[Note], *, whole: bool) -> Iterator[Document]:
-    """The document with the measured usage in *text*; none where *whole* objects are asked for, or it is not meant."""
+    """Yield the usage document in *text*. On errors, raise if the user named the file, and otherwise skip it.
+
+    Usage data is an error if *whole* objects are requested.
+    """
     try:
         if whole:
             raise ScenarioError(
@@ -313,13 +321,13 @@ def _usage_document(name: str, usage: UsageFile, *, named: bool = True) -> Docum
 
 
 def _is_returned(value: Any) -> bool:
-    """Whether *value* is an object whose metadata say that an API server returned it."""
+    """Return True if *value* is an object with a uid or resourceVersion, so an API server returned it."""
     metadata = value.get("metadata") if isinstance(value, dict) and isinstance(value.get("kind"), str) else None
     return isinstance(metadata, dict) and bool(metadata.get("uid") or metadata.get("resourceVersion"))
 
 
 def subject_of(document: Document) -> str:
-    """``Deployment shop/web``, as far as the object says so."""
+    """Return a label such as ``Deployment shop/web``, omitting the parts that the object lacks."""
     value = document.value
     if not isinstance(value, dict):
         return "document"
@@ -327,15 +335,16 @@ def subject_of(document: Document) -> str:
     metadata = metadata if isinstance(metadata, dict) else {}
     name = metadata.get("name") or metadata.get("generateName") or ""
     namespace = metadata.get("namespace")
-    return f"{value.get('kind') or 'object'} {f'{namespace}/' if namespace and name else ''}{name}".rstrip()
+    prefix = f"{namespace}/" if namespace and name else ""
+    return f"{value.get('kind') or 'object'} {prefix}{name}".rstrip()
 
 
 def _printed(match: re.Match[bytes]) -> str:
-    """What kubectl printed in place of objects, and what to do."""
+    """Describe what kubectl printed instead of objects, and how to fix it."""
     if match["error"]:
         return f"a kubectl error message: {match['error'].decode(errors='replace')}"
     if match["internal"]:
-        # Only what clusters of that time know; one kind more, and kubectl writes nothing.
+        # Only kinds that such old clusters know: with one unknown kind, kubectl prints nothing.
         kinds = "nodes,pods,services,endpoints,deployments,replicasets,statefulsets,daemonsets,pv,pvc"
         what = "output of kubectl cluster-info dump before 1.14, which omits object kinds"
         return f"{what}; use kubectl get {kinds} --all-namespaces -o json"
@@ -344,7 +353,7 @@ def _printed(match: re.Match[bytes]) -> str:
 
 
 def read_one(path: str | Path, digests: dict[str, str] | None = None) -> Document:
-    """The single document of a file."""
+    """Read a file that must contain exactly one document. Raises ScenarioError."""
     documents = read([path], digests)
     if len(documents) != 1:
         raise ScenarioError(str(path), f"expected one document, found {len(documents)}")
@@ -352,7 +361,7 @@ def read_one(path: str | Path, digests: dict[str, str] | None = None) -> Documen
 
 
 def _value_of(variable: re.Match[bytes], variables: Mapping[str, str]) -> bytes:
-    """The value of *variable* by its name, else by all that stands in its braces; else it stays."""
+    """Look up a ``${...}`` match by its name, then by the full text in the braces. An unknown variable is kept."""
     names = (variable[part].decode(errors="replace") for part in ("name", "inner"))
     return next((variables[name].encode() for name in names if name in variables), variable[0])
 
@@ -370,7 +379,7 @@ def _parse_or_skip(text: Text, variables: Mapping[str, str], notes: list[Note], 
 
 
 def _documents(text: Text, variables: Mapping[str, str], notes: list[Note], pages: Pages) -> Iterator[Document]:
-    """The documents of *text*, which is JSON or YAML, once *variables* are replaced in it; *pages* sees its lists."""
+    """Substitute *variables* in *text* and parse it as JSON or YAML. Lists are reported to *pages*."""
     data = text.data
     if variables:
         data = VARIABLE.sub(lambda match: _value_of(match, variables), data)
@@ -384,7 +393,7 @@ def _documents(text: Text, variables: Mapping[str, str], notes: list[Note], page
         except RecursionError:
             raise ScenarioError(text.name, "nested too deeply") from None
         except _JsonError as error:
-            # Flow mappings of YAML look like JSON that is wrong.
+            # YAML flow mappings look like invalid JSON.
             if text.name.lower().endswith(".json") or error.cut_off:
                 hint = _message_hint(data)
                 raise ScenarioError(f"{text.name}:{error.line}", f"{error.problem}{hint}") from None
@@ -393,9 +402,9 @@ def _documents(text: Text, variables: Mapping[str, str], notes: list[Note], page
 
 @functools.lru_cache(maxsize=1)
 def implied_header(file: str) -> Mapping[str, str]:
-    """apiVersion and kind of objects that do not say them, by the name of their folder or file; else nothing.
+    """Infer ``apiVersion`` and ``kind`` from the folder or file name. Return {} if neither names a resource.
 
-    Support bundles of troubleshoot.sh hold them so: ``pods/NAMESPACE.json``, ``nodes.json``.
+    troubleshoot.sh support bundles omit both in files such as ``pods/NAMESPACE.json`` and ``nodes.json``.
     """
     path = PurePosixPath(file.replace("\\", "/"))
     for name in (path.parent.name, path.name.partition(".")[0]):
@@ -406,30 +415,28 @@ def implied_header(file: str) -> Mapping[str, str]:
 
 
 def _message_hint(data: bytes) -> str:
-    """What to do about a merge conflict, or a message of kubectl around the objects; empty where there is none."""
+    """Return an error suffix if *data* has a merge conflict or a kubectl message around it, otherwise ""."""
     if _CONFLICT.search(data):
         return "; resolve the git merge conflict first"
     lines = data.strip().splitlines() or [b""]
     message = next((line for line in (lines[0], lines[-1]) if _MESSAGE.match(line)), None)
-    return (
-        f"; save it without 2>&1, which added this kubectl message: {message.decode(errors='replace')}"
-        if message
-        else ""
-    )
+    if not message:
+        return ""
+    return f"; save it without 2>&1, which added this kubectl message: {message.decode(errors='replace')}"
 
 
 # ---- YAML ----------------------------------------------------------------------------------------------------------
 
 
 def _yaml(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[Document]:
-    """The documents of *data*, which is YAML; *notes* receives what may have been cut off."""
+    """Yield the YAML documents in *data*. Raises ScenarioError with a hint at the likely cause."""
     from gxsim.loader.files.yaml_values import YamlError  # start-up time
 
     try:
         yield from _yaml_documents(text, data, notes, pages)
     except YamlError as error:
         where = text.name if error.line is None else f"{text.name}:{error.line}"
-        # kubectl writes a List, and ends it with a line end.
+        # kubectl writes a List and ends it with a newline.
         cut_off = b"\nitems:" in data and not data.endswith(b"\n") and (error.line or 0) >= data.count(b"\n")
         hint = "; the file may be truncated, so save it again" if cut_off else ""
         hint = _message_hint(data) or hint
@@ -441,14 +448,13 @@ def _yaml(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[
 
 
 def _yaml_documents(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[Document]:
-    """The same; raises YamlError."""
-    from gxsim.loader.files.yaml_lists import lists_without_items, read_items  # start-up time
-    from gxsim.loader.files.yaml_streams import manifests_read_once
+    """Yield the YAML documents in *data*, noting duplicate keys and signs of truncation. Raises YamlError."""
+    from gxsim.loader.files.yaml_lists import lists_without_items, manifests_read_once, read_items  # start-up time
     from gxsim.loader.files.yaml_values import yaml_documents
 
-    values, cut = manifests_read_once(data), dict[int, Any]()
+    values, deferred_items = manifests_read_once(data), dict[int, Any]()
     if not values:
-        values, cut = lists_without_items(data) if len(data) >= LARGE_BYTES else (yaml_documents(data), {})
+        values, deferred_items = lists_without_items(data) if len(data) >= LARGE_BYTES else (yaml_documents(data), {})
     if b"\n  creationTimestamp: " in data and not data.endswith(b"\n"):
         reason = "has no final newline and may be truncated; save it again if objects are missing"
         notes.append(Note(category=UNKNOWN, subject=text.name, reason=reason, files=(text.name,)))
@@ -462,20 +468,20 @@ def _yaml_documents(text: Text, data: bytes, notes: list[Note], pages: Pages) ->
             raise ScenarioError(f"{text.name}:{line}", problem)
         notes += _repeated_notes(text.name, value, repeated, "invalid YAML: ")
         yield from _opened(Document(value, text.name, node, line, named=text.named), node, pages)
-        if number not in cut:
+        if number not in deferred_items:
             continue
         header, origin = _header(value), origin_of(value.get("metadata"), f"{text.name}:{line}")
-        for item, bounds in read_items(data, cut[number]):
+        for item, bounds in read_items(data, deferred_items[number]):
             notes += _repeated_notes(text.name, value, item.repeated, "invalid YAML: ")
-            place = Passage(text.stored, *bounds) if bounds and text.stored and data is text.data else item.node
+            location = Passage(text.stored, *bounds) if bounds and text.stored and data is text.data else item.node
             obj = {**header, **item.value} if isinstance(item.value, dict) else item.value
             yield from _opened(
-                Document(obj, text.name, place, item.line, named=text.named, origin=origin), place, pages
+                Document(obj, text.name, location, item.line, named=text.named, origin=origin), location, pages
             )
 
 
 def _is_manifest(value: Any) -> bool:
-    """Whether *value* is an object that no server has returned: kubectl prints others one after the other."""
+    """Return True if *value* is an object that no server returned. Only exports may be concatenated without ``---``."""
     metadata = value.get("metadata") if isinstance(value, dict) else None
     return isinstance(metadata, dict) and "items" not in value and not {"uid", "creationTimestamp"} & metadata.keys()
 
@@ -485,7 +491,10 @@ def _is_own(value: Any) -> bool:
 
 
 def _repeated_notes(name: str, value: Any, repeated: Sequence[tuple[int, str]], problem: str = "") -> list[Note]:
-    """What to say of keys that are given twice; in gxsim's own documents they are refused, after *problem*."""
+    """Return a note per (line, key) in *repeated*.
+
+    In gxsim's own documents, raise with the prefix *problem* instead.
+    """
     if repeated and _is_own(value):
         line, key = repeated[0]
         raise ScenarioError(f"{name}:{line}", f"{problem}duplicate key {key!r}")
@@ -494,7 +503,7 @@ def _repeated_notes(name: str, value: Any, repeated: Sequence[tuple[int, str]], 
 
 
 def _opened(document: Document, node: Any, pages: Pages) -> Iterator[Document]:
-    """The items of a list, each with its own line; any other document as it is."""
+    """Yield each item of a list as a document with its own line. Yield any other document itself."""
     value = document.value
     if isinstance(value, list) and all(isinstance(item, dict) for item in value):
         items, header = value, {}
@@ -511,10 +520,12 @@ def _opened(document: Document, node: Any, pages: Pages) -> Iterator[Document]:
     items_node = node if isinstance(value, list) else child(node, "items")
     origin = (origin_of(value.get("metadata"), document.source) if isinstance(value, dict) else None) or document.origin
     for index, item in enumerate(items):
-        at = child(items_node, index)
+        item_node = child(items_node, index)
         item = {**header, **item} if isinstance(item, dict) else item
-        line = at.start_mark.line + 1 if at else document.line
-        yield from _opened(Document(item, document.file, at, line, named=document.named, origin=origin), at, pages)
+        line = item_node.start_mark.line + 1 if item_node else document.line
+        yield from _opened(
+            Document(item, document.file, item_node, line, named=document.named, origin=origin), item_node, pages
+        )
 
 
 def _is_list(kind: Any, items: Any) -> bool:
@@ -522,7 +533,7 @@ def _is_list(kind: Any, items: Any) -> bool:
 
 
 def _header(value: Mapping[str, Any]) -> dict[str, Any]:
-    """What a typed list (``PodList``) says of all its items; ``kind: List`` says nothing."""
+    """Return the ``apiVersion`` and ``kind`` that a typed list such as ``PodList`` implies for its items."""
     if value["kind"] == "List":
         return {}
     return {"apiVersion": value.get("apiVersion"), "kind": value["kind"].removesuffix("List")}
@@ -532,7 +543,7 @@ def _header(value: Mapping[str, Any]) -> dict[str, Any]:
 
 
 class _Head(msgspec.Struct):
-    """What tells a list from an object, and where its items stand; nothing else is decoded."""
+    """The fields that tell a list from an object. Items stay undecoded."""
 
     kind: Any = None
     apiVersion: Any = None
@@ -541,7 +552,7 @@ class _Head(msgspec.Struct):
 
 
 class _JsonValue(NamedTuple):
-    """A value that stands from *begin* to *end* of a text; a list has its *items*, and unless it is bare a *head*."""
+    """A JSON value at bytes ``begin`` to ``end``. A list has ``items``, and a ``head`` unless it is a bare array."""
 
     begin: int
     end: int
@@ -563,7 +574,7 @@ _VALUE = msgspec.json.Decoder()
 
 
 def _if_json(data: bytes) -> list[_JsonValue]:
-    """The values of *data*; none unless all of it is JSON."""
+    """Return the top-level values of *data*, or [] unless all of it is JSON."""
     try:
         return list(_json_values(data)) if _JSON.match(data) else []
     except (_JsonError, RecursionError):
@@ -571,24 +582,24 @@ def _if_json(data: bytes) -> list[_JsonValue]:
 
 
 def _json_values(data: bytes) -> Iterator[_JsonValue]:
-    """The values of *data*: one, or several one after the other, as ``kubectl get -o json >> FILE`` leaves them."""
-    at, line = 0, 1
-    while (begin := _after_space(data, at)) < len(data):
-        line += data.count(b"\n", at, begin)
+    """Yield the top-level values of *data*. ``kubectl get -o json >> FILE`` produces several."""
+    offset, line = 0, 1
+    while (begin := _after_space(data, offset)) < len(data):
+        line += data.count(b"\n", offset, begin)
         try:
             value = _json_value(data, begin, len(data), line)
         except msgspec.DecodeError as error:
             trailing = _TRAILING.search(str(error))
             if trailing is None:
                 raise _malformed(error, data, begin) from None
-            value = _json_value(data, begin, begin + int(trailing[1]) - 1, line)  # msgspec counts the first of them
+            value = _json_value(data, begin, begin + int(trailing[1]) - 1, line)  # msgspec counts from 1
             line += data.count(b"\n", begin, value.end)
         yield value
-        at = value.end
+        offset = value.end
 
 
 def _json_value(data: bytes, begin: int, end: int, line: int) -> _JsonValue:
-    """The value in this part of *data*, of which nothing is copied; raises DecodeError."""
+    """Scan the value in ``data[begin:end]`` without copying it. Raises DecodeError."""
     part = memoryview(data)[begin:end]
     if _ARRAY_OF_OBJECTS.match(data, begin):
         return _JsonValue(begin, end, line, _RAWS.decode(part))
@@ -600,7 +611,7 @@ def _json_value(data: bytes, begin: int, end: int, line: int) -> _JsonValue:
 
 
 def _json(text: Text, data: bytes, values: list[_JsonValue], notes: list[Note], pages: Pages) -> Iterator[Document]:
-    """The documents of the *values* of *data*, each decoded when it is asked for."""
+    """Lazily decode *values* into documents, and note duplicate keys in files that may be hand-written."""
     is_short = len(data) < _WRITTEN_BY_HAND
     may_be_manifests = is_short and b'"uid"' not in data
     for value in values:
@@ -615,48 +626,48 @@ def _json(text: Text, data: bytes, values: list[_JsonValue], notes: list[Note], 
 def _json_documents(
     text: Text,
     data: bytes,
-    whole: _JsonValue,
+    outer: _JsonValue,
     header: Mapping[str, Any],
     pages: Pages,
     origin: Origin | None = None,
 ) -> Iterator[Document]:
-    """The items of a list, each with its own line; any other value as it is."""
-    if whole.items is None:
-        raw = _RAW.decode(memoryview(data)[whole.begin : whole.end])
-        yield _json_document(text, raw, _decoded(text.name, raw, whole.line), whole.line, header, origin)
+    """Yield each item of a JSON list as a document with its own line. Yield any other value as one document."""
+    if outer.items is None:
+        raw = _RAW.decode(memoryview(data)[outer.begin : outer.end])
+        yield _json_document(text, raw, _decoded(text.name, raw, outer.line), outer.line, header, origin)
         return
-    if head := whole.head:
+    if head := outer.head:
         header = _header({"kind": head.kind, "apiVersion": head.apiVersion})
-        metadata = _decoded(text.name, head.metadata, whole.line) if head.metadata else None
-        origin = origin_of(metadata, f"{text.name}:{whole.line}") or origin
-        pages.see(head.kind, metadata, f"{text.name}:{whole.line}")
-    begin, line = whole.begin, whole.line
-    at = _first_item(data, whole)
-    for raw in whole.items:
-        line += data.count(b"\n", begin, at)
-        begin, end, value = at, at + len(raw), _decoded(text.name, raw, line)
+        metadata = _decoded(text.name, head.metadata, outer.line) if head.metadata else None
+        origin = origin_of(metadata, f"{text.name}:{outer.line}") or origin
+        pages.see(head.kind, metadata, f"{text.name}:{outer.line}")
+    begin, line = outer.begin, outer.line
+    offset = _first_item(data, outer)
+    for raw in outer.items:
+        line += data.count(b"\n", begin, offset)
+        begin, end, value = offset, offset + len(raw), _decoded(text.name, raw, line)
         if isinstance(value, list) or (isinstance(value, dict) and "items" in value):
             inner = _json_value(bytes(raw), 0, len(raw), line)
             yield from _json_documents(text, bytes(raw), inner, header, pages, origin)
         else:
-            place = Passage(text.stored, begin, end) if text.stored and data is text.data else raw
-            yield _json_document(text, place, value, line, header, origin)
-        at = _after_space(data, end)
+            location = Passage(text.stored, begin, end) if text.stored and data is text.data else raw
+            yield _json_document(text, location, value, line, header, origin)
+        offset = _after_space(data, end)
 
 
-def _first_item(data: bytes, whole: _JsonValue) -> int:
-    """Where in *data* the first item of the list *whole* begins."""
-    if not whole.items or whole.head is None:
-        return _after_space(data, whole.begin + 1)
-    first = bytes(whole.items[0])
-    places = (match.end() for match in _ITEMS.finditer(data, whole.begin, whole.end))
-    return next((at for at in places if data.startswith(first, at)), 0) or data.find(first, whole.begin)
+def _first_item(data: bytes, outer: _JsonValue) -> int:
+    """Return the byte offset in *data* of the first item of the list *outer*."""
+    if not outer.items or outer.head is None:
+        return _after_space(data, outer.begin + 1)
+    first = bytes(outer.items[0])
+    offsets = (match.end() for match in _ITEMS.finditer(data, outer.begin, outer.end))
+    return next((offset for offset in offsets if data.startswith(first, offset)), 0) or data.find(first, outer.begin)
 
 
 def _json_document(
     text: Text, raw: msgspec.Raw | Passage, value: Any, line: int, header: Mapping[str, Any], origin: Origin | None
 ) -> Document:
-    """The document of *value*, with apiVersion and kind of the *header* of its typed list, or of its file."""
+    """Build a document, taking a missing ``apiVersion`` and ``kind`` from *header* or else from the file name."""
     if isinstance(value, dict):
         if not header and value.get("kind") is None and value.get("apiVersion") is None:
             header = implied_header(text.name)
@@ -665,7 +676,7 @@ def _json_document(
 
 
 def _decoded(file: str, raw: msgspec.Raw, line: int) -> Any:
-    """The value of *raw*, which has the syntax of JSON; raises ScenarioError, as for a number that no float holds."""
+    """Decode syntactically valid JSON. Raises ScenarioError, for example for a number too large for a float."""
     try:
         return _VALUE.decode(raw)
     except msgspec.DecodeError as error:
@@ -673,16 +684,16 @@ def _decoded(file: str, raw: msgspec.Raw, line: int) -> Any:
 
 
 def _repeated_in(file: str, raw: msgspec.Raw, line: int) -> list[Note]:
-    """What to say of fields that a JSON object gives twice; msgspec keeps the last and says nothing."""
+    """Return notes on the duplicate keys of a JSON object. msgspec silently keeps the last value."""
     text = bytes(raw).decode()
     lines = [(line + _lines_before(text, steps(path)), path) for path in read_json(text)[1]]
     return _repeated_notes(file, _decoded(file, raw, line), lines) if lines else []
 
 
-def _after_space(data: bytes, at: int) -> int:
-    """Where the next value begins: after white space and the comma between items."""
-    gap = _GAP.match(data, at)
-    return gap.end() if gap else at
+def _after_space(data: bytes, offset: int) -> int:
+    """Return the offset of the next value, skipping whitespace and commas."""
+    gap = _GAP.match(data, offset)
+    return gap.end() if gap else offset
 
 
 def _malformed(error: msgspec.DecodeError, data: bytes, begin: int) -> _JsonError:
@@ -695,59 +706,58 @@ def _malformed(error: msgspec.DecodeError, data: bytes, begin: int) -> _JsonErro
 
 
 def _lines_before(text: str, path: Sequence[str | int]) -> int:
-    """Line ends before the field at *path* of a JSON value, or before its nearest parent that is there."""
-    at = begin = 0
+    """Count the newlines before the field at *path* in a JSON text, or before its nearest existing parent."""
+    offset = begin = 0
     for step in path:
-        field = _key_of(text, at, step) if isinstance(step, str) else _item_of(text, at, step)
+        field = _key_of(text, offset, step) if isinstance(step, str) else _item_of(text, offset, step)
         if field is None:
             break
-        begin, at = field
+        begin, offset = field
     return text.count("\n", 0, begin)
 
 
-def _key_of(text: str, at: int, key: str) -> tuple[int, int] | None:
-    """Where *key* of the object at *at* stands, and where its value begins."""
-    if text[at] != "{":
+def _key_of(text: str, offset: int, key: str) -> tuple[int, int] | None:
+    """Return the offsets of *key* and its value in the JSON object at *offset*, or None."""
+    if text[offset] != "{":
         return None
-    position, at = None, _space(text, at + 1)
-    while text[at] == '"':
-        name, end = _DECODER.raw_decode(text, at)
+    position, offset = None, _space(text, offset + 1)
+    while text[offset] == '"':
+        name, end = _DECODER.raw_decode(text, offset)
         value = _space(text, _space(text, end) + 1)
         if name == key:
-            position = at, value  # the last one of a repeated key holds
+            position = offset, value  # the last duplicate wins
         _, end = _DECODER.raw_decode(text, value)
-        at = _space(text, end)
-        if text[at] != ",":
+        offset = _space(text, end)
+        if text[offset] != ",":
             break
-        at = _space(text, at + 1)
+        offset = _space(text, offset + 1)
     return position
 
 
-def _item_of(text: str, at: int, index: int) -> tuple[int, int] | None:
-    """Where item *index* of the list at *at* stands, and where its value begins: both are the same."""
-    if text[at] != "[":
+def _item_of(text: str, offset: int, index: int) -> tuple[int, int] | None:
+    """Return the offset of item *index* in the JSON array at *offset*, twice to match ``_find_key``, or None."""
+    if text[offset] != "[":
         return None
-    at = _space(text, at + 1)
+    offset = _space(text, offset + 1)
     for _ in range(index):
-        if text[at] == "]":
+        if text[offset] == "]":
             return None
-        _, end = _DECODER.raw_decode(text, at)
-        at = _space(text, end)
-        if text[at] != ",":
+        _, end = _DECODER.raw_decode(text, offset)
+        offset = _space(text, end)
+        if text[offset] != ",":
             return None
-        at = _space(text, at + 1)
-    return None if text[at] == "]" else (at, at)
+        offset = _space(text, offset + 1)
+    return None if text[offset] == "]" else (offset, offset)
 
 
-def _space(text: str, at: int) -> int:
-    """The next place in *text* that is no white space."""
-    while text[at] in " \t\r\n":
-        at += 1
-    return at
+def _space(text: str, offset: int) -> int:
+    while text[offset] in " \t\r\n":
+        offset += 1
+    return offset
 
 
 def value_at(node: object, path: Sequence[str | int]) -> str:
-    """The field of *node* at *path* as text, empty where it is absent."""
+    """Return the field of *node* at *path* as a string, or "" if it is absent or falsy."""
     value: Any = node
     for step in path:
         if isinstance(value, list) and isinstance(step, int) and step < len(value):

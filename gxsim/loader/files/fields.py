@@ -1,4 +1,8 @@
-"""A strict reader from documents to declared dataclasses: unknown fields are refused with the nearest name."""
+"""Decode gxsim's own documents into dataclasses declared with ``spec()``, rejecting unknown fields.
+
+msgspec decodes all other files. It cannot be used here, because it knows neither the units in field names nor the
+alternative spellings, bounds and suggestions that the declarations provide.
+"""
 
 import dataclasses
 import math
@@ -31,7 +35,7 @@ from gxsim.util.units import (
 
 Path = tuple[str | int, ...]
 LARGEST_AMOUNT = 2**63 - 1  # of a quantity (k8s.io/apimachinery pkg/api/resource/quantity.go)
-MOST_NAMES = 40  # that are listed where none is near
+MOST_NAMES = 40  # listed in an error if none is close
 _UNITS = {
     "duration": (duration_s, "a duration such as 250ms, 5m or 2h"),
     "bytes": (own_bytes, "a quantity such as 512Mi or 20G"),
@@ -39,14 +43,14 @@ _UNITS = {
     "rate": (bytes_per_s, "a rate such as 10mbit, 1mbps (bytes) or 2Mi"),
     "percentage": (fraction, "a percentage from 0 to 100, such as 5 or 5%"),
 }
-WRITERS = {"duration": human_duration, "bytes": human_bytes}  # by the unit of a field
+WRITERS = {"duration": human_duration, "bytes": human_bytes}  # by unit
 _PLAIN = {str: "a string", int: "an integer", float: "a number", bool: "true or false"}
 
 
 def read_fields(cls: type, document: Document, path: Path = ()) -> Any:
-    """The object of dataclass *cls* that stands at *path* of *document*; everything it leaves out has its default.
+    """Decode the value at *path* of *document* as the dataclass *cls*. Omitted fields get their defaults.
 
-    Raises ScenarioError (file, line, path) for an unknown or missing field and for a value of the wrong kind.
+    Raises ScenarioError with file, line and path for an unknown, missing or invalid field.
     """
     try:
         return _read_object(cls, _value_at(document, path), document, path)
@@ -55,19 +59,19 @@ def read_fields(cls: type, document: Document, path: Path = ()) -> Any:
 
 
 def unknown_name(name: object, known: Collection[str]) -> str:
-    """What to say of a *name* that is not among *known*: the nearest one, or the first of them."""
+    """Return an error hint for an unknown *name*: the closest of the *known* names, or else a list of them."""
     close = nearest_name(name, known)
     return f"did you mean {close!r}?" if close else expected_names(known)
 
 
 def expected_names(known: Collection[str]) -> str:
-    """``expected one of a, b``, with the first of *known*."""
+    """Format ``expected one of a, b`` with up to MAX_LISTED_NAMES of the *known* names."""
     more = ", …" if len(known) > MOST_NAMES else ""
     return f"expected one of {', '.join([*known][:MOST_NAMES])}{more}" if known else "the input has none"
 
 
 def nearest_name(name: object, known: Collection[str]) -> str:
-    """The one of *known* that *name* is nearest to; empty where none is near."""
+    """Return the known name that is closest to *name*, or "" if none is close."""
     return next(iter(get_close_matches(str(name), known, n=1, cutoff=0.6)), "")
 
 
@@ -80,21 +84,20 @@ def _value_at(document: Document, path: Path) -> Any:
 
 @cache
 def _declaration(cls: type) -> tuple[dict[str, Any], dict[str, dataclasses.Field]]:
-    """The types of the fields of *cls* by their Python names, and the fields by their names in a file."""
+    """Return the type hints of *cls* by Python name, and its fields by YAML name."""
     return typing.get_type_hints(cls), {file_name(f.name, f.metadata.get("name")): f for f in dataclasses.fields(cls)}
 
 
 def _read_object(cls: type, value: Any, document: Document, path: Path) -> Any:
-    """The dataclass *cls* of a mapping, which an edited document may share with its original."""
-    if (known := results_of("fields")) is None:
+    """Decode a mapping as the dataclass *cls*. The result is cached, because edited documents share mappings."""
+    if (cached := results_of("fields")) is None:
         return _new_object(cls, value, document, path)
-    if (key := (cls, id(value))) not in known:
-        known[key] = _new_object(cls, value, document, path), value  # which keeps its id
-    return known[key][0]
+    if (key := (cls, id(value))) not in cached:
+        cached[key] = _new_object(cls, value, document, path), value  # keep value alive so that its id is not reused
+    return cached[key][0]
 
 
 def _new_object(cls: type, value: Any, document: Document, path: Path) -> Any:
-    """Raises ScenarioError at the field that is wrong."""
     if not isinstance(value, dict):
         raise document.error(path, f"expected a mapping of {cls.__name__} fields, got {_quoted(value)}")
     hints, declared = _declaration(cls)
@@ -112,13 +115,13 @@ def _new_object(cls: type, value: Any, document: Document, path: Path) -> Any:
     try:
         return cls(**values)
     except ValueError as error:
-        name, _, problem = str(error).partition(": ")  # of one field, or of how several go together
+        name, _, problem = str(error).partition(": ")  # "field: problem", or a problem across fields
         where, text = ((*path, name), problem) if name in declared else (path, str(error))
         raise document.error(where, text) from None
 
 
 def _read_value(hint: Any, value: Any, field: dataclasses.Field, document: Document, path: Path) -> Any:
-    """*value* as the type *hint* of its field."""
+    """Decode *value* as the type *hint*. *field* supplies its unit and bounds."""
     if hint in (str, float, int, bool):  # most fields
         return _read_scalar(hint, value, field, document, path)
     origin, arguments = typing.get_origin(hint), typing.get_args(hint)
@@ -144,7 +147,7 @@ def _read_value(hint: Any, value: Any, field: dataclasses.Field, document: Docum
 
 
 def _read_text(hint: Any, value: str, document: Document, path: Path) -> Any:
-    """A noun that has a notation of its own."""
+    """Parse a string with the ``parse`` method of the class *hint*."""
     try:
         return hint.parse(value)
     except ValueError as error:
@@ -152,7 +155,7 @@ def _read_text(hint: Any, value: str, document: Document, path: Path) -> Any:
 
 
 def _read_cited(value: Any, document: Document, path: Path) -> Expectation:
-    """An expectation that is written with its source."""
+    """Decode an expectation that is written as a mapping with ``that`` and ``source``."""
     if not isinstance(value, dict):
         raise document.error(path, f"expected a comparison such as 'pending == 0', got {_quoted(value)}")
     cited = _read_object(CitedExpectation, value, document, path)
@@ -161,7 +164,7 @@ def _read_cited(value: Any, document: Document, path: Path) -> Expectation:
 
 
 def _read_union(hints: list[Any], value: Any, field: dataclasses.Field, document: Document, path: Path) -> Any:
-    """*value* as the first of *hints* that it fits; where it fits none, the error is of one with its shape."""
+    """Decode *value* as the first of *hints* that fits. An error comes from a hint of the same shape."""
     hints = [hint for hint in hints if (typing.get_origin(hint) is tuple) == isinstance(value, list)] or hints
     for hint in hints[:-1]:
         try:
@@ -186,7 +189,7 @@ def _read_tuple(hints: tuple[Any, ...], value: Any, field: dataclasses.Field, do
 
 
 def _read_scalar(hint: Any, value: Any, field: dataclasses.Field, document: Document, path: Path) -> Any:
-    """*value* as a number or text, converted from the unit that ends the field's name."""
+    """Decode and bounds-check a scalar. A number is converted to the unit that ends the field's name."""
     if field.metadata.get("endless") and value in ("inf", math.inf):
         return math.inf
     is_number = hint in (int, float)
@@ -213,7 +216,7 @@ def _read_scalar(hint: Any, value: Any, field: dataclasses.Field, document: Docu
 
 
 def _of_type(hint: type, value: Any) -> Any:
-    """*value* if it is text, a number or a truth value, as *hint* says; raises TypeError."""
+    """Return *value* if it has the scalar type *hint*, otherwise raise TypeError. An int is a valid float."""
     fits = isinstance(value, hint) or (hint is float and isinstance(value, int))
     if not fits or (isinstance(value, bool) and hint is not bool):
         raise TypeError
@@ -234,18 +237,20 @@ def _check_bounds(value: Any, field: dataclasses.Field, document: Document, path
     ):
         limit = declared.get(bound)
         if limit is not None and not fits(limit):
-            expected, found = (in_unit(number, field) for number in (limit, value))
-            likely = f"; did you mean {value / 100:g}?" if bound == "le" and limit == 1 and 2 <= value <= 100 else ""
-            raise document.error(path, f"expected {words} {expected}, got {found}{likely}")
+            expected, actual = (in_unit(number, field) for number in (limit, value))
+            suggestion = (
+                f"; did you mean {value / 100:g}?" if bound == "le" and limit == 1 and 2 <= value <= 100 else ""
+            )
+            raise document.error(path, f"expected {words} {expected}, got {actual}{suggestion}")
 
 
 def in_unit(number: float, field: dataclasses.Field) -> str:
-    """*number* as a value of *field* is written."""
+    """Format *number* in the unit of *field*, such as ``5m`` or ``2 GiB``."""
     return WRITERS.get(unit_of(field.name), "{:,.10g}".format)(number) if number else "0"
 
 
 def _as_written(value: Any, document: Document, path: Path) -> str:
-    """*value* for a message; a number as it stands at *path*, since YAML reads ``010`` as 8."""
+    """Format *value* for an error. Numbers keep their source text, because YAML reads ``010`` as 8."""
     text = document.text_at(path) if type(value) in (int, float) else ""
     return _cut(text) if text else _quoted(value)
 
@@ -259,5 +264,5 @@ def _cut(text: str) -> str:
 
 
 def items_of(value: Any) -> list[Any]:
-    """The items of *value* as a list; a text, path or number may stand for a list of itself alone."""
+    """Return *value* as a list. A string, path or number becomes a list of one."""
     return [value] if isinstance(value, str | PurePath | float | int) else list(value)

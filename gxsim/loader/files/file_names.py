@@ -1,4 +1,4 @@
-"""What stored documents call the files of an input: the same from any working directory and in any checkout."""
+"""Name input files in stored results, independently of the working directory and the checkout location."""
 
 import functools
 import os
@@ -12,48 +12,50 @@ from gxsim.model.base.notes import Note
 
 
 def names_in_documents(
-    files: Iterable[str], inputs: Sequence[str | Path] = (), folder: Path | None = None, stated: Iterable[str] = ()
+    files: Iterable[str], inputs: Sequence[str | Path] = (), folder: Path | None = None, referenced: Iterable[str] = ()
 ) -> dict[str, str]:
-    """The name of each of *files*, by its path as it was written.
+    """Map each path in *files* to its name in stored results.
 
-    What a scenario in *folder* names (*stated*), and what is in that folder, is named by its path from there. Any other
-    file is named by its path within the folder that the user gave among *inputs*, else by its last part; by more of it
-    where two names would be the same.
+    Files in the scenario's *folder*, and files *referenced* by the scenario, are named relative to that folder. Any
+    other file is named relative to the folder among *inputs* that holds it, or else by its base name. Parent folders
+    are added to names that would collide.
     """
     paths = {file: _absolute(file) for file in files if not file.startswith("<stdin>")}
-    beside = [_absolute(str(folder / name)) for name in ("", *stated) if not os.path.isabs(name)] if folder else []
+    scenario_roots = (
+        [_absolute(str(folder / name)) for name in ("", *referenced) if not os.path.isabs(name)] if folder else []
+    )
     given = [(_absolute(str(path)), Path(path).is_dir()) for path in inputs]
-    tops = [place if is_dir else place.parent for place, is_dir in given]
+    input_roots = [root if is_dir else root.parent for root, is_dir in given]
     names, lengths = dict[PurePath, str](), dict[PurePath, int]()
     for path in paths.values():
-        if any(path.is_relative_to(place) for place in beside):
-            names[path] = PurePath(os.path.relpath(path, beside[0])).as_posix()
+        if any(path.is_relative_to(root) for root in scenario_roots):
+            names[path] = PurePath(os.path.relpath(path, scenario_roots[0])).as_posix()
         else:
-            top = next((top for top in tops if top in path.parents), path.parent)
+            top = next((top for top in input_roots if top in path.parents), path.parent)
             lengths[path] = len(path.parts) - len(top.parts)
     names |= _distinct_names(lengths, names.values())
     return {file: names[path] for file, path in paths.items()}
 
 
 def _distinct_names(lengths: dict[PurePath, int], taken: Collection[str]) -> dict[PurePath, str]:
-    """The last parts of each path, as many as *lengths* says, or more where two names, or one *taken*, are the same."""
+    """Shorten each path to its last ``lengths[path]`` parts, or more if the name is not unique or is *taken*."""
     while True:
         names = {path: PurePath(*path.parts[-length:]).as_posix() for path, length in lengths.items()}
         counts = Counter([*names.values(), *taken])
-        alike = [path for path, name in names.items() if counts[name] > 1]
-        if not alike:
+        colliding = [path for path, name in names.items() if counts[name] > 1]
+        if not colliding:
             return names
-        lengths = lengths | {path: lengths[path] + 1 for path in alike}
+        lengths = lengths | {path: lengths[path] + 1 for path in colliding}
 
 
 def source_in_documents(source: str, names: Mapping[str, str]) -> str:
-    """*source*, which is ``file:line`` or a file, with the name that documents have for the file."""
+    """Replace the file in *source*, which is ``file:line`` or a file, with its entry in *names*."""
     file, colon, line = source.rpartition(":")
     return names[source] if source in names else f"{names.get(file, file)}{colon}{line}"
 
 
 def note_in_documents(note: Note, names: Mapping[str, str]) -> Note:
-    """*note* with the *names* that documents have for its files."""
+    """Return *note* with every file path replaced by its entry in *names*."""
     source = source_in_documents(note.source, names)
     if not note.files:
         return replace(note, source=source)

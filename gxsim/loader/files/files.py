@@ -1,4 +1,4 @@
-"""What users name with ``-f`` into texts: files, folders, archives, compressed files, standard input."""
+"""Read the arguments of ``-f`` as UTF-8 texts: files, folders, archives, compressed files and standard input."""
 
 import hashlib
 import json
@@ -26,21 +26,21 @@ KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 SUFFIXES = (".yaml", ".yml", ".json")
 STDIN = "-"
 LARGE_BYTES = 1 << 20
-EXCEL_ENCODING = "latin-1"  # in western Europe; elsewhere only letters differ, never a number
+EXCEL_ENCODING = "latin-1"  # Western Europe; other code pages differ only in letters, not digits
 _ARCHIVES = (".tar", ".tgz", ".zip", ".tar.gz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz")
 _COMPRESSED = (".gz", ".bz2", ".xz")
-_TEXT = ".txt"  # what editors of Windows add
+_TEXT = ".txt"  # appended by Windows editors
 _HEADER = re.compile(r'(?:^|\{)apiVersion:|"apiVersion"\s*:', re.MULTILINE)
-_OF_TOOLS = (".git", ".venv", ".terraform", ".cache", ".kube", "..", "._", "__MACOSX")  # ..data: a mounted ConfigMap
+_OF_TOOLS = (".git", ".venv", ".terraform", ".cache", ".kube", "..", "._", "__MACOSX")  # ..data is a mounted ConfigMap
 _MARK = re.compile("(?:^|(?<=[\n}]))\ufeff")
 _FIRST_BYTES = 4096
-_MOST_LAYERS = 3  # of compression: a download or a store of artifacts may add one
-_NO_INPUT = (".md", ".adoc", ".rst", ".html")  # texts that show manifests
+_MOST_LAYERS = 3  # a download or an artifact store may add a compression layer
+_NO_INPUT = (".md", ".adoc", ".rst", ".html")  # documentation that quotes manifests
 _COMPRESSED_MAGIC = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ")
 
 
 class StoredFile(NamedTuple):
-    """A file as it was when it was read."""
+    """The path, size and modification time of a file when it was read."""
 
     path: Path
     size_bytes: int
@@ -48,14 +48,17 @@ class StoredFile(NamedTuple):
 
 
 class Passage(NamedTuple):
-    """The bytes from *begin* to *end* of a large file, which is not held: they are read again for an error's line."""
+    """A byte range of a large file. It is not kept in memory, but read again to find the line of an error.
+
+    The file is not memory-mapped: a Case can outlive it in a notebook, and overwriting a mapped file kills the process.
+    """
 
     file: StoredFile
     begin: int
     end: int
 
     def __bytes__(self) -> bytes:
-        """Empty where the file has gone or changed."""
+        """Read the range. Return no bytes if the file was deleted or changed."""
         with suppress(OSError), self.file.path.open("rb") as stream:
             if _stored(self.file.path) == self.file:
                 stream.seek(self.begin)
@@ -65,10 +68,10 @@ class Passage(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Text:
-    """One text in UTF-8, without byte-order mark.
+    """The content of one input file, in UTF-8 without a byte-order mark.
 
-    ``name`` is the file's, with an archive's name before it; ``named`` says that the user named the file itself, not a
-    folder or archive around it. ``stored`` is the file of a large text that stands there byte for byte.
+    ``name`` is the file name, prefixed with that of its archive. ``named`` is True if the user named the file itself
+    and not a folder or archive. ``stored`` is set for a large text that is identical to its file on disk.
     """
 
     name: str
@@ -78,17 +81,17 @@ class Text:
 
 
 class Substitute(NamedTuple):
-    """The *texts* that folders give in place of what is in *paths*, which are resolved files and folders."""
+    """Texts, by folder, that replace the resolved files and folders in ``paths``, such as rendered charts."""
 
     paths: frozenset[Path]
     texts: Mapping[Path, Sequence[Text]]
 
     def has(self, path: Path) -> bool:
-        """Whether *path* is one of the paths."""
+        """Return True if *path* resolves to one of the replaced paths."""
         return bool(self.paths) and Path(os.path.realpath(path)) in self.paths
 
     def surrounds(self, path: Path, folder: Path) -> bool:
-        """Whether one of the paths is *folder*, or a folder in it that holds *path*."""
+        """Return True if a parent of *path*, up to and including *folder*, is replaced."""
         return bool(self.paths) and any(self.has(folder / part) for part in path.relative_to(folder).parents)
 
 
@@ -97,7 +100,7 @@ _SUBSTITUTE: ContextVar[Substitute] = ContextVar("substitute")
 
 @contextmanager
 def substituted(substitute: Substitute) -> Iterator[None]:
-    """Let the folders that are read within give the texts of *substitute*."""
+    """Apply *substitute* to the folders that are read in this context."""
     token = _SUBSTITUTE.set(substitute)
     try:
         yield
@@ -106,10 +109,10 @@ def substituted(substitute: Substitute) -> Iterator[None]:
 
 
 def texts(path: str | Path, notes: list[Note]) -> Iterator[Text]:
-    """All texts that *path* means, in name order; *notes* receives what was skipped.
+    """Yield the texts of a file, folder, archive or ``-``, in name order. Skipped files are added to *notes*.
 
-    Of folders and archives only files that end in .yaml, .yml or .json count, compressed or not. Raises ScenarioError
-    for a path that is not there or cannot be read.
+    Within folders and archives, only .yaml, .yml and .json files are read, compressed or not. Raises ScenarioError if
+    *path* is missing or unreadable.
     """
     if str(path) == STDIN:
         yield from _unpacked("<stdin>", _standard_input(), notes)
@@ -130,9 +133,9 @@ def texts(path: str | Path, notes: list[Note]) -> Iterator[Text]:
 
 
 def text_of(file: Path, digests: dict[str, str] | None = None, *, otherwise: str = "") -> str:
-    """The text of one *file*, whatever its encoding, compressed or not; *digests* receives its SHA-256.
+    """Decompress and decode one *file*. *digests* receives its SHA-256.
 
-    *otherwise* is the encoding of a file that is in no Unicode one; without it, such a file raises ScenarioError.
+    *otherwise* is the encoding to use if the file is not Unicode. Without it, such a file raises ScenarioError.
     """
     content = _bytes_of(file)
     if digests is not None:
@@ -144,7 +147,7 @@ def text_of(file: Path, digests: dict[str, str] | None = None, *, otherwise: str
 
 
 def nearest_file(path: Path) -> str:
-    """What to say of a *path* that does not exist: the nearest one beside it."""
+    """Return an error suffix that suggests a similarly named sibling of the missing *path*, or ""."""
     if not path.parent.is_dir():
         return ""
     close = get_close_matches(path.name, [p.name for p in path.parent.iterdir()], n=1)
@@ -154,11 +157,11 @@ def nearest_file(path: Path) -> str:
 def _standard_input() -> bytes:
     if sys.stdin is None:
         raise ScenarioError(STDIN, "standard input is closed")
-    known, stream = results_of("standard input"), getattr(sys.stdin, "buffer", None)
-    known = {} if known is None else known  # the sides of a change may both ask for it, or one twice
-    if STDIN not in known:
-        known[STDIN] = stream.read() if stream is not None else sys.stdin.read().encode()
-    return bytes(known[STDIN])
+    cached, stream = results_of("standard input"), getattr(sys.stdin, "buffer", None)
+    cached = {} if cached is None else cached  # both sides of a diff may read it
+    if STDIN not in cached:
+        cached[STDIN] = stream.read() if stream is not None else sys.stdin.read().encode()
+    return bytes(cached[STDIN])
 
 
 def _bytes_of(file: Path) -> bytes:
@@ -169,19 +172,19 @@ def _bytes_of(file: Path) -> bytes:
 
 
 def skipped(name: str, reason: str) -> Note:
-    """The note on a file of a folder or archive that is not read, and may have been meant."""
+    """Record and return a note that a likely input file in a folder or archive was skipped."""
     return recorded(Note(category=NO_EFFECT, subject=name, reason=reason, files=(name,), first=True))
 
 
 def has_manifests(path: Path) -> bool:
-    """Whether *path* is a file, or a folder with a file that is named like a manifest."""
-    inner = (one.relative_to(path) for one in path.rglob("*") if one.is_file())
-    return path.is_file() or any(_is_manifest(one.name) and not _is_hidden(one.parts) for one in inner)
+    """Return True if *path* is a file, or a folder that contains a visible YAML or JSON file."""
+    inner = (file.relative_to(path) for file in path.rglob("*") if file.is_file())
+    return path.is_file() or any(_is_manifest(file.name) and not _is_hidden(file.parts) for file in inner)
 
 
 def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
-    """The texts of the manifests in *folder*, in name order."""
-    chosen, others = list[Path](), list[Note]()
+    """Yield the texts of the manifests in *folder*, in name order. Skipped files are added to *notes*."""
+    chosen, skipped_notes = list[Path](), list[Note]()
     substitute = _SUBSTITUTE.get(Substitute(frozenset(), {}))
     yield from substitute.texts.get(folder, ())
     for path in sorted(folder.rglob("*")):
@@ -189,10 +192,10 @@ def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
         if substitute.has(path):
             continue
         if substitute.surrounds(path, folder):
-            is_meant = path.is_file() and _is_manifest(path.name) and not _is_hidden(parts)
-            reason = "not listed in the kustomization; pass it with -f to include it" * is_meant
+            is_manifest = path.is_file() and _is_manifest(path.name) and not _is_hidden(parts)
+            reason = "not listed in the kustomization; pass it with -f to include it" if is_manifest else ""
             if reason and _is_of_unused_kustomization(path, folder, substitute):
-                others.append(replace(skipped(str(path), reason), first=False))
+                skipped_notes.append(replace(skipped(str(path), reason), first=False))
                 continue
         elif path.is_symlink() and not path.is_file():
             reason = _why_not_followed(parts, is_folder=path.is_dir())
@@ -203,11 +206,12 @@ def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
             continue
         else:
             reason = _why_skipped(parts, partial(_begin_of, path))
-        others += [skipped(str(path), reason)] if reason else []
+        if reason:
+            skipped_notes.append(skipped(str(path), reason))
     if not chosen and folder not in substitute.texts and not any(map(substitute.has, folder.rglob("*"))):
-        inside = f"; skipped {others[0].subject}: {others[0].reason}" if others else ""
+        inside = f"; skipped {skipped_notes[0].subject}: {skipped_notes[0].reason}" if skipped_notes else ""
         raise ScenarioError(str(folder), f"the folder contains no {', '.join(SUFFIXES)} file{inside}")
-    notes += others
+    notes += skipped_notes
     packed_bytes = unpacked_bytes = 0
     for file in _without_overlays(chosen, folder, notes):
         data = _decompressed(str(file), packed := _bytes_of(file))
@@ -220,21 +224,21 @@ def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
 
 
 def _is_of_unused_kustomization(path: Path, folder: Path, substitute: Substitute) -> bool:
-    """Whether *path* belongs to a kustomization in *folder* that no other uses, such as an optional component."""
+    """Return True if *path* belongs to a kustomization that was not rendered, such as an optional component."""
     files = (folder / part / name for part in path.relative_to(folder).parents for name in KUSTOMIZATIONS)
     return any(file.is_file() and not substitute.has(file) for file in files)
 
 
 def _in_file(text: Text, file: Path, content: bytes) -> Text:
-    """*text*, which knows its *file* if it is large and the very *content* of that; a pipe cannot be read again."""
+    """Set ``stored`` on a large *text* that is the unchanged *content* of a regular file. Pipes cannot be reread."""
     if text.data is not content or len(content) < LARGE_BYTES or not file.is_file():
         return text
     return replace(text, stored=_stored(file.absolute()))
 
 
 def large_file(path: str | Path) -> StoredFile | None:
-    """The large file at *path* as it is now, which is not read; None for anything else."""
-    with suppress(OSError, ValueError):  # said where it is read
+    """Return the size and modification time of *path* if it is a large file, otherwise None."""
+    with suppress(OSError, ValueError):  # reported when it is read
         if str(path) != STDIN and (file := _stored(Path(path).absolute())).size_bytes >= LARGE_BYTES:
             return file
     return None
@@ -246,7 +250,7 @@ def _stored(file: Path) -> StoredFile:
 
 
 def _why_not_followed(parts: tuple[str, ...], *, is_folder: bool) -> str:
-    """What to say of a link in a folder or archive that leads to no file; empty where no manifest can be meant."""
+    """Return the reason for skipping a symbolic link, or "" if it cannot refer to manifests."""
     if _is_hidden(parts):
         return ""
     if is_folder:
@@ -254,33 +258,33 @@ def _why_not_followed(parts: tuple[str, ...], *, is_folder: bool) -> str:
     return "symbolic link, not followed" if _is_manifest(parts[-1]) or "." not in parts[-1] else ""
 
 
-def _why_skipped(parts: tuple[str, ...], begin: Callable[[], bytes]) -> str:
-    """What to say of a file that is not read; empty unless its name or its *begin* is that of a manifest.
+def _why_skipped(parts: tuple[str, ...], read_head: Callable[[], bytes]) -> str:
+    """Return the reason for skipping a file, or "" unless its name or first bytes look like input.
 
-    kubectl skips such files without a word.
+    kubectl skips such files silently.
     """
     name = parts[-1].lower()
     if _is_hidden(parts):
-        is_of_tool = any(part.startswith(_OF_TOOLS) for part in parts)
-        is_meant = not is_of_tool and _is_manifest(name) and _may_be_manifest(begin())
-        return "hidden files and folders are skipped; pass it with -f to include it" if is_meant else ""
+        is_tool_file = any(part.startswith(_OF_TOOLS) for part in parts)
+        looks_like_input = not is_tool_file and _is_manifest(name) and _may_be_manifest(read_head())
+        return "hidden files and folders are skipped; pass it with -f to include it" if looks_like_input else ""
     if name.endswith(_ARCHIVES):
         return "archives inside a folder are skipped; pass it with -f to include it"
     is_text = name.endswith(_TEXT) and name.removesuffix(_TEXT).endswith(SUFFIXES)
-    if is_text or (not name.endswith(_NO_INPUT) and _may_be_manifest(begin())):
+    if is_text or (not name.endswith(_NO_INPUT) and _may_be_manifest(read_head())):
         return "not a .yaml, .yml or .json file; pass it with -f to include it"
-    if not name.endswith(_NO_INPUT) and is_usage(_decoded(begin()).encode()):
+    if not name.endswith(_NO_INPUT) and is_usage(_decoded(read_head()).encode()):
         return "usage data inside a folder or archive is skipped; pass it with -f to include it"
     return ""
 
 
-def _may_be_manifest(begin: bytes) -> bool:
-    """Whether a file with this *begin* is YAML or JSON of an API in any encoding, or compressed, so that it may be."""
-    return begin.startswith(_COMPRESSED_MAGIC) or bool(_HEADER.search(_decoded(begin)))
+def _may_be_manifest(head: bytes) -> bool:
+    """Return True if a file that starts with *head* is compressed or has an ``apiVersion``, in any encoding."""
+    return head.startswith(_COMPRESSED_MAGIC) or bool(_HEADER.search(_decoded(head)))
 
 
-def _decoded(begin: bytes) -> str:
-    return begin.decode(json.detect_encoding(begin), "ignore")
+def _decoded(head: bytes) -> str:
+    return head.decode(json.detect_encoding(head), "ignore")
 
 
 def _begin_of(file: Path) -> bytes:
@@ -290,9 +294,9 @@ def _begin_of(file: Path) -> bytes:
 
 
 def _without_overlays(files: list[Path], folder: Path, notes: list[Note]) -> list[Path]:
-    """*files* but those in folders called ``overlays``, where the folder holds others, too.
+    """Drop the files under ``overlays`` folders, with a note, unless there are no others.
 
-    By a custom that kustomize set, overlays are environments to choose from: together they are no cluster.
+    By kustomize convention, overlays are alternative environments and do not form one cluster.
     """
     overlays = [file for file in files if "overlays" in file.relative_to(folder).parts[:-1]]
     if not overlays or len(overlays) == len(files):
@@ -307,7 +311,7 @@ def _without_overlays(files: list[Path], folder: Path, notes: list[Note]) -> lis
 
 
 def _unpacked(name: str, data: bytes, notes: list[Note]) -> Iterator[Text]:
-    """The texts in *data*: an archive's members, or the one text that it is, whatever the file's name says."""
+    """Yield the members of an archive, or else *data* as one text. The format is detected from the content."""
     packed_bytes, data = len(data), _decompressed(name, data)
     if not data.startswith(b"PK\x03\x04") and data[257:262] != b"ustar":
         is_csv = ".csv" in Path(name.lower()).suffixes
@@ -329,13 +333,14 @@ def _unpacked(name: str, data: bytes, notes: list[Note]) -> Iterator[Text]:
             continue
         else:
             reason = _why_skipped(parts, BytesIO(content[:_FIRST_BYTES]).getvalue)
-        notes += [skipped(inner, reason)] if reason else []
+        if reason:
+            notes.append(skipped(inner, reason))
     if not count:
         raise ScenarioError(name, f"the archive contains no {', '.join(SUFFIXES)} file")
 
 
 def _decompressed(name: str, data: bytes, packed_bytes: int = 0) -> bytes:
-    """*data* without compression; *packed_bytes* is the size of the archive that holds it, if one does."""
+    """Remove all compression layers from *data*. *packed_bytes* is the size of its archive, if it has one."""
     if not data.startswith(_COMPRESSED_MAGIC):
         return data
     from gxsim.loader.files.archives import decompressed  # start-up time
@@ -356,15 +361,15 @@ def _is_manifest(name: str) -> bool:
 
 
 def _is_hidden(parts: tuple[str, ...]) -> bool:
-    """Whether a path leads through what tools keep for themselves: ``.git``, ``._pods.yaml``, ``__MACOSX``."""
+    """Return True if any part of a path is hidden, such as ``.git``, ``._pods.yaml`` or ``__MACOSX``."""
     return any((part.startswith(".") and part not in (".", "..")) or part == "__MACOSX" for part in parts)
 
 
 def _utf8(name: str, data: bytes, otherwise: str = "") -> bytes:
-    """*data* in UTF-8 without byte-order mark; UTF-16 and UTF-32 are known by their marks or zero bytes.
+    """Convert *data* to UTF-8 without byte-order marks. *otherwise* is the fallback encoding.
 
-    PowerShell before version 6 writes UTF-16 when a command's output is sent to a file. Files that were joined have a
-    mark where each began.
+    UTF-16 and UTF-32 are detected by their marks or zero bytes. PowerShell before version 6 redirects output as UTF-16.
+    Concatenated files have a mark at the start of each part.
     """
     encoding = json.detect_encoding(data)
     if encoding == "utf-8" and data.isascii():

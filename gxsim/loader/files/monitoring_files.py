@@ -1,4 +1,4 @@
-"""Files of Prometheus and Alertmanager among the documents of an input, known by their fields."""
+"""Recognise Prometheus and Alertmanager files among the input documents by their fields."""
 
 import glob
 import posixpath
@@ -25,10 +25,10 @@ OF_PROMETHEUS = (
 
 
 def format_of(value: Any, *, is_meant: bool = False) -> str:
-    """RULES, PROMETHEUS or ALERTMANAGER for the *value* of such a file, else "".
+    """Return RULES, PROMETHEUS or ALERTMANAGER if *value* is such a file, otherwise "".
 
-    Other programs, as Promtail and Helm, have fields of the same names. A file that *is meant* to be input counts in
-    spite of unknown fields, so that they are refused with their line.
+    Other programs, such as Promtail and Helm, use the same field names. If the user named the file (*is_meant*), it
+    matches despite unknown fields, so that those are reported with their line.
     """
     if not isinstance(value, dict) or not value.keys().isdisjoint(("apiVersion", "kind", "tests")):
         return ""
@@ -42,14 +42,14 @@ def format_of(value: Any, *, is_meant: bool = False) -> str:
 
 
 def is_rule_test(value: Any) -> bool:
-    """Whether *value* is that of a file for ``promtool test rules``."""
+    """Return True if *value* is a test file for ``promtool test rules``."""
     tests = value.get("tests") if isinstance(value, dict) and "kind" not in value else None
     checks = ("alert_rule_test", "promql_expr_test")
-    return isinstance(tests, list) and any(isinstance(one, dict) and one.keys() & checks for one in tests)
+    return isinstance(tests, list) and any(isinstance(test, dict) and test.keys() & checks for test in tests)
 
 
 def has_rules_outside_groups(value: Any) -> bool:
-    """Whether *value* is a rule, a group, or a list of either, in place of the mapping with ``groups``."""
+    """Return True if *value* is a bare rule, a group or a list of either, without the top-level ``groups`` key."""
 
     def is_rule(entry: Any) -> bool:
         return isinstance(entry, dict) and "expr" in entry and not entry.keys().isdisjoint(("alert", "record"))
@@ -61,9 +61,9 @@ def has_rules_outside_groups(value: Any) -> bool:
 
 
 def files_beside(document: Document, pattern: str) -> list[Path]:
-    """The files that a *pattern* under ``rule_files`` of a plain prometheus.yml names.
+    """Return the files that match a ``rule_files`` *pattern*, relative to the prometheus.yml in *document*.
 
-    An absolute path is one of the container, and is not looked for on the disk.
+    An absolute path refers to the container and matches nothing.
     """
     folder = Path(document.file).parent
     return carried("pattern", folder / pattern, lambda: _files_in(folder, pattern))
@@ -75,7 +75,7 @@ def _files_in(folder: Path, pattern: str) -> list[Path]:
 
 
 def named_rule_files(documents: Iterable[Document]) -> Iterator[Path]:
-    """The same for all patterns of *documents*, which may be of any of these formats and need not be valid."""
+    """Yield the files that match any ``rule_files`` pattern in *documents*, which need not be valid."""
     for document in documents:
         patterns = document.value.get("rule_files")
         for pattern in patterns if isinstance(patterns, list) else ():
@@ -83,7 +83,7 @@ def named_rule_files(documents: Iterable[Document]) -> Iterator[Path]:
 
 
 def is_of_operator(document: Document) -> bool:
-    """Whether *document* is an object of the Prometheus operator with its spec, of which a snapshot keeps nothing."""
+    """Return True if *document* is a Prometheus Operator object with a spec. Snapshots omit these specs."""
     if document.kind not in OPERATOR_KINDS or "spec" not in document.value:
         return False
     is_in_group = str(document.value.get("apiVersion")).startswith(f"{OPERATOR_GROUP}/")
@@ -91,5 +91,5 @@ def is_of_operator(document: Document) -> bool:
 
 
 def note_on(document: Document) -> Note:
-    """What commands that evaluate no alerts say of such a file."""
+    """Build the note that a monitoring file has no effect in commands that evaluate no alerts."""
     return Note(category=NO_EFFECT, subject=document.file, reason=ONLY_FOR_ALERTS, files=(document.file,))

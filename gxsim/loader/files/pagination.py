@@ -1,4 +1,4 @@
-"""Lists that an API server gave page by page: whether all pages of each are in the input."""
+"""Read the metadata of Lists: the header that ``gxsim snapshot`` writes, and the continue tokens of paginated lists."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -6,11 +6,34 @@ from typing import Any
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.kinds import KINDS
+from gxsim.model.k8s.snapshot_header import FIELD, Origin
+from gxsim.util.file_formats import SNAPSHOT_FORMAT
+
+_TEXTS = ("time", "context", "cluster", "namespace")
+
+
+def origin_of(metadata: Any, source: str) -> Origin | None:
+    """Read the snapshot header in a List's *metadata*, if it has one. Raises ScenarioError for a newer format."""
+    written = metadata.get(FIELD) if isinstance(metadata, dict) else None
+    if not isinstance(written, dict):
+        return None
+    not_listed = written.get("notListed")
+    return Origin(
+        **{name: str(written.get(name) or "") for name in _TEXTS},
+        kinds=_strings(written.get("kinds")),
+        api_versions=_strings(written.get("apiVersions")),
+        not_listed={str(kind): str(why) for kind, why in not_listed.items()} if isinstance(not_listed, dict) else {},
+        format=SNAPSHOT_FORMAT.check(written.get("format"), source),
+    )
+
+
+def _strings(value: Any) -> tuple[str, ...]:
+    return tuple(map(str, value)) if isinstance(value, list) else ()
 
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """One page of a list; *rest* objects follow it, None where the server does not say how many."""
+    """One page of a list. ``rest`` is the number of remaining objects, or None if the server does not say."""
 
     kind: str
     resource_version: str
@@ -19,18 +42,18 @@ class Page:
 
 
 class Pages:
-    """The pages of one input.
+    """The list pages seen in one input.
 
-    kubectl joins them itself; what curl and ``kubectl get --raw`` save may be one of many.
+    kubectl joins pages itself, but curl and ``kubectl get --raw`` save only one.
     """
 
     def __init__(self) -> None:
-        self._pages: list[Page] = []  # those that others follow
-        self._ended: set[tuple[str, str]] = set()  # kind and resourceVersion of lists whose last page is there
-        self.seen = 0  # lists of one kind, which may be pages
+        self._pages: list[Page] = []  # pages with a continue token
+        self._ended: set[tuple[str, str]] = set()  # kind and resourceVersion of each last page
+        self.seen = 0  # number of typed lists
 
     def see(self, kind: str, metadata: Any, source: str) -> None:
-        """Take note of a list by its *metadata* (ListMeta in apimachinery pkg/apis/meta/v1/types.go)."""
+        """Record a list by its *metadata* (ListMeta in apimachinery pkg/apis/meta/v1/types.go)."""
         name = kind.removesuffix("List")
         if name not in KINDS or not isinstance(metadata, Mapping):
             return
@@ -42,7 +65,7 @@ class Pages:
             self._ended.add((name, version))
 
     def check(self) -> None:
-        """Raise a ScenarioError for a list that ends before its last page: it would pass for the whole cluster."""
+        """Raise ScenarioError if a list lacks its last page, because it would pass for the whole cluster."""
         for page in self._pages:
             if (page.kind, page.resource_version) not in self._ended:
                 kind = KINDS[page.kind]

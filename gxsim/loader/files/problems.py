@@ -1,4 +1,4 @@
-"""What is wrong with single objects of an input: collected as notes, or raised at once."""
+"""Collect problems with individual input objects as notes, or raise them in strict mode."""
 
 import re
 from collections.abc import Iterable, Sequence
@@ -12,9 +12,9 @@ _VARIABLE = re.compile(r"\$\{(\w+)\}")
 
 
 class Flaws:
-    """Notes about the objects of one input; *strict* raises the first flaw as a ScenarioError instead.
+    """Notes on the objects of one input. With *strict*, the first problem raises a ScenarioError instead.
 
-    With *allow_all_rejected*, a rejected manifest is a result, so that the input needs no valid object.
+    With *allow_all_rejected*, a rejected manifest is a valid result, so the input needs no accepted object.
     """
 
     def __init__(self, *, strict: bool = False, allow_all_rejected: bool = False):
@@ -27,7 +27,10 @@ class Flaws:
     def leave_out(
         self, document: Document, path: Sequence[str | int], reason: str, *, needed: bool = False, rejection: str = ""
     ) -> None:
-        """Note that the object of *document* is left out; raise where it is *needed* for a right answer."""
+        """Note that the object is left out because of the field at *path*.
+
+        Raise if it is *needed* for a right answer.
+        """
         subject, reason = subject_of(document), with_short_numbers(reason)
         where = f"{document.at(path)}: {subject}" if isinstance(document.value, dict) else document.source
         error = ScenarioError(where, reason)
@@ -49,7 +52,7 @@ class Flaws:
     def refuse(
         self, document: Document, violations: Sequence[Violation], *, needed: bool = False, is_update: bool = False
     ) -> None:
-        """Leave out an object for what an API server finds wrong with it, at the line of the first violation."""
+        """Leave out an object or update that the API server rejects, at the line of the first violation."""
         first = violations[0]
         more = f" (and {len(violations) - 1} more)" if len(violations) > 1 else ""
         variable = _VARIABLE.search(first.message)
@@ -64,16 +67,20 @@ class Flaws:
             self._has_rejected_manifest = True
 
     def drop_field(self, document: Document, field: Violation) -> None:
-        """Note a field that no API server knows, and that is dropped as it drops it."""
+        """Note an unknown field, which is dropped as the API server would drop it."""
         hint = f"; {field.hint}" if field.hint else ""
         reason, where = f"{field.path}: {field.message}{hint}", document.at(steps(field.path))
         if self._strict:
             raise ScenarioError(f"{where}: {subject_of(document)}", reason)
         self.notes.append(Note(category=NO_EFFECT, subject=subject_of(document), reason=reason, source=where))
 
-    def check_rest(self, rest: int) -> None:
-        """Raise the first flaw where nothing is left of the input: *rest* counts the objects that were read."""
-        if self._first is not None and not rest and not (self._allow_all_rejected and self._has_rejected_manifest):
+    def check_rest(self, accepted_count: int) -> None:
+        """Raise the first problem if no object was accepted."""
+        if (
+            self._first is not None
+            and not accepted_count
+            and not (self._allow_all_rejected and self._has_rejected_manifest)
+        ):
             raise self._first
 
 
@@ -85,9 +92,9 @@ def refuse_left_out(notes: Iterable[Note]) -> None:
 
 
 def refuse_if_left_out(notes: Iterable[Note], name: str) -> None:
-    """Raise a ScenarioError for the first object that was left out and is called *name*, such as ``shop/web``.
+    """Raise ScenarioError if an object called *name*, such as ``shop/web``, was left out.
 
-    For a name that is not found: its manifest is wrong, not the name.
+    Call this when a name is not found, so that the error points at the invalid manifest and not at the name.
     """
     name = name.rpartition("/")[2]
     refuse_left_out(note for note in notes if note.subject.endswith((f"/{name}", f" {name}")))

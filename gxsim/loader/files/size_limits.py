@@ -1,6 +1,7 @@
-"""How large an input may be: far above what clusters have, and refused at once beyond it.
+"""Reject inputs that are too large to simulate. ``GXSIM_LIMITS`` scales all of these limits.
 
-Kubernetes is built for 5 000 nodes and 150 000 pods (kubernetes.io/docs/setup/best-practices/cluster-large).
+They are far above real clusters: Kubernetes supports 5,000 nodes and 150,000 pods
+(kubernetes.io/docs/setup/best-practices/cluster-large).
 """
 
 from collections.abc import Iterator
@@ -16,23 +17,24 @@ from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.users import Population
 
 MOST_NODES, MOST_PODS = 100_000 * TIMES, 1_000_000 * TIMES
-MOST_ROWS = 10_000_000 * TIMES  # of a CSV file: one for each second of four months
-MOST_STARTS = 100_000 * TIMES  # of one fault in a run: more than one in each second of a day
-MOST_STEPS = 10_000 * TIMES  # in all Workflows of a scenario
-MOST_JOBS = 200_000 * TIMES  # of CronJobs in a run: one in each minute for 20 weeks; each takes some 3 ms to play
-MOST_REQUESTS = 2_000_000_000 * TIMES  # in a run: 20 000 a second for a day
-MOST_DAYS = 3_660 * TIMES  # of a run: ten years, in which one Pending pod costs a quarter of an hour
-MOST_DRAWN_DAYS = 100_000_000 * TIMES  # of a forecast: 10 000 draws of 27 years, some 2 GB for the bundled cluster
-MOST_COMMANDS = 30_000_000 * TIMES  # of one try of a channel, which are in memory at once
-MOST_MEMBERS = 21 * TIMES  # of a consensus group, some 30 s of elections; etcd advises 7 at most (etcd.io/docs, FAQ)
+MOST_ROWS = 10_000_000 * TIMES  # per CSV file: one per second for four months
+MOST_STARTS = 100_000 * TIMES  # per fault and run: more than one per second for a day
+MOST_STEPS = 10_000 * TIMES  # across all Workflows of a scenario
+MOST_JOBS = 200_000 * TIMES  # from CronJobs per run: one per minute for 20 weeks, at about 3 ms each
+MOST_REQUESTS = 2_000_000_000 * TIMES  # per run: 20,000 per second for a day
+MOST_DAYS = 3_660 * TIMES  # per run: ten years, over which one Pending pod costs 15 minutes
+MOST_DRAWN_DAYS = 100_000_000 * TIMES  # per forecast: 10,000 samples of 27 years, about 2 GB for the bundled cluster
+MOST_COMMANDS = 30_000_000 * TIMES  # per trial of a ledger channel; all are in memory at once
+MOST_MEMBERS = 21 * TIMES  # per consensus group, about 30 s of elections; etcd advises at most 7 (etcd.io/docs, FAQ)
 DAY_S = 86_400.0
-TRIES_PER_DAY = 288  # of a Pending pod: one in 5 minutes (DefaultPodMaxInUnschedulablePodsDuration of kube-scheduler)
+# retries of a Pending pod: one per 5 minutes (DefaultPodMaxInUnschedulablePodsDuration in kube-scheduler)
+TRIES_PER_DAY = 288
 
 
 def check_size(cluster: Cluster, cause: str = "") -> None:
-    """Raise ScenarioError where *cluster* has, or its workloads ask for, more than gxsim simulates.
+    """Raise ScenarioError if *cluster* has too many nodes, or has or requests too many pods.
 
-    *cause* says what made it so large, where it was not before.
+    *cause* is appended to the pod count in the message, as in " after HPA scaling".
     """
     if len(cluster.nodes) > MOST_NODES:
         raise ScenarioError("the input", f"has {len(cluster.nodes):,} nodes; gxsim simulates {at_most(MOST_NODES)}")
@@ -52,16 +54,16 @@ def check_size(cluster: Cluster, cause: str = "") -> None:
 
 
 def check_growth(cluster: Cluster, factor: int, field: str) -> None:
-    """Raise ScenarioError at *field* where *factor* times *cluster* is more than gxsim simulates."""
+    """Raise ScenarioError at *field* if growing *cluster* by *factor* exceeds the node or pod limit."""
     replicas = sum(workload.replicas for workload in cluster.workloads if workload.owner is None)
-    for count, noun, most in ((len(cluster.nodes), "nodes", MOST_NODES), (replicas, "replicas", MOST_PODS)):
-        if count * factor > most:
-            problem = f"{factor:,} times {count:,} {noun} is {count * factor:,}; gxsim simulates {at_most(most)}"
+    for count, noun, limit in ((len(cluster.nodes), "nodes", MOST_NODES), (replicas, "replicas", MOST_PODS)):
+        if count * factor > limit:
+            problem = f"{factor:,} times {count:,} {noun} is {count * factor:,}; gxsim simulates {at_most(limit)}"
             raise ScenarioError(field, problem)
 
 
 def check_members(model: Model, cluster: Cluster) -> None:
-    """Raise ScenarioError where a consensus group of *model* has more members in *cluster* than gxsim plays."""
+    """Raise ScenarioError if a consensus group of *model* has too many members in *cluster*."""
     for index, group in enumerate(model.consensus_groups):
         members = _members(group, cluster)
         if members > MOST_MEMBERS:
@@ -70,7 +72,7 @@ def check_members(model: Model, cluster: Cluster) -> None:
 
 
 def _members(group: ConsensusGroup, cluster: Cluster) -> int:
-    """The pods that *group* has or is to have, or its nodes."""
+    """Count the group's nodes, or its existing or desired pods, plus its external members."""
     if not group.namespace:
         return (len(group.nodes) or sum(group.selects_node(node.labels) for node in cluster.nodes)) + group.outside
     workloads = (w for w in cluster.workloads if w.owner is None and group.selects_pod(w.namespace, w.template.labels))
@@ -81,13 +83,13 @@ def _members(group: ConsensusGroup, cluster: Cluster) -> int:
 
 
 def check_rows(file: str, rows: int) -> None:
-    """Raise ScenarioError where the table in *file* has more *rows* than gxsim reads."""
+    """Raise ScenarioError if the table in *file* has too many *rows*."""
     if rows > MOST_ROWS:
         raise ScenarioError(file, f"has {rows:,} lines; gxsim reads {at_most(MOST_ROWS)}")
 
 
 def check_schedules(scenario: Scenario) -> None:
-    """Raise ScenarioError where *scenario* lasts longer, or a fault of it begins more often, than gxsim plays."""
+    """Raise ScenarioError if *scenario* is too long or one of its faults repeats too often."""
     check_horizon(scenario.horizon_s, "horizon")
     for index, fault in enumerate(scenario.faults):
         period_s = fault.schedule_s or fault.mtbf_s
@@ -99,17 +101,17 @@ def check_schedules(scenario: Scenario) -> None:
 
 
 def check_steps(scenario: Document) -> None:
-    """Raise ScenarioError where the Workflows of *scenario* have more steps than gxsim plays, before these are read."""
+    """Raise ScenarioError if the Workflows have too many steps. Call this before decoding, which expands aliases."""
     steps, counted = 0, dict[int, int]()
 
-    def steps_of(fault: object) -> int:
-        if id(fault) not in counted:  # aliases name one object again and again
-            counted[id(fault)] = sum(1 + steps_of(step) for step in _items(fault, "steps"))
+    def count_steps(fault: object) -> int:
+        if id(fault) not in counted:  # aliases can repeat one object many times
+            counted[id(fault)] = sum(1 + count_steps(step) for step in _items(fault, "steps"))
         return counted[id(fault)]
 
     for index, fault in enumerate(_items(scenario.value["spec"], "faults")):
-        with suppress(RecursionError):  # the reader refuses it
-            steps += steps_of(fault)
+        with suppress(RecursionError):  # the decoder rejects it
+            steps += count_steps(fault)
         if steps > MOST_STEPS:
             problem = f"brings the total to {steps:,} Workflow steps; gxsim simulates {at_most(MOST_STEPS)}"
             raise scenario.error(("spec", "faults", index, "steps"), problem)
@@ -121,7 +123,7 @@ def _items(value: object, name: str) -> list[object]:
 
 
 def check_horizon(horizon_s: float, where: str | Argument) -> None:
-    """Raise ScenarioError about *where* if a run until *horizon_s* is longer than gxsim plays."""
+    """Raise ScenarioError at *where* if *horizon_s* exceeds the maximum length of a run."""
     days = horizon_s / DAY_S
     if days > MOST_DAYS:
         problem = f"each Pending pod would be retried {days * TRIES_PER_DAY:,.0f} times in {days:,.0f} days"
@@ -129,8 +131,8 @@ def check_horizon(horizon_s: float, where: str | Argument) -> None:
 
 
 def check_forecast(days: int, draws: int) -> None:
-    """Raise ScenarioError where a forecast has more *days* in all its *draws* than gxsim computes."""
-    drawn = max(days, 365) * draws  # what a loss costs is drawn as often, however near the horizon is
+    """Raise ScenarioError if *days* times *draws* is too large for a forecast."""
+    drawn = max(days, 365) * draws  # the cost of a failure is sampled as often for a short horizon
     if drawn > MOST_DRAWN_DAYS:
         problem = f"{draws:,} samples of {max(days, 365):,} days make {drawn:,} days per disk"
         remedy = f"; gxsim computes {at_most(MOST_DRAWN_DAYS)}, or use fewer with "
@@ -138,14 +140,14 @@ def check_forecast(days: int, draws: int) -> None:
 
 
 def check_commands(rate: float, duration_s: float) -> None:
-    """Raise ScenarioError where a channel is to be tried at a *rate* that makes more commands than gxsim plays."""
+    """Raise ScenarioError if a ledger trial at *rate* per second for *duration_s* has too many commands."""
     if not rate * duration_s <= MOST_COMMANDS:
         problem = f"a trial of {duration_s:g} s has {rate * duration_s:,.0f} commands"
         raise ScenarioError(Argument("rates"), f"{problem}; gxsim simulates {at_most(MOST_COMMANDS)}")
 
 
 def check_jobs(cluster: Cluster, horizon_s: float) -> None:
-    """Raise ScenarioError where the CronJobs of *cluster* make more Jobs until *horizon_s* than gxsim plays."""
+    """Raise ScenarioError if the CronJobs of *cluster* create too many Jobs within *horizon_s*."""
     jobs = 0.0
     for workload in cluster.workloads:
         if workload.cron is not None and not workload.cron.suspend:
@@ -156,7 +158,7 @@ def check_jobs(cluster: Cluster, horizon_s: float) -> None:
 
 
 def check_requests(model: Model, horizon_s: float) -> None:
-    """Raise ScenarioError where *model* has more requests or changes of a station in a run than gxsim plays."""
+    """Raise ScenarioError if *model* has too many requests or station changes within *horizon_s*."""
     for index, station in enumerate(model.stations):
         for number, change in enumerate(station.changes):
             starts = max(0.0, horizon_s - change.at_s) / change.every_s if change.every_s else 0.0
@@ -176,13 +178,13 @@ def check_requests(model: Model, horizon_s: float) -> None:
 
 
 def _highest_rates(population: Population) -> Iterator[tuple[str, float]]:
-    """Each field that raises the requests per second of *population*, with what they come to at most by it."""
+    """Yield each field that raises the rate of *population*, with the peak requests per second that it causes."""
     if population.trace is not None:
         yield "trace", max(population.trace.rates, default=0.0)
         return
-    by_day = max((change.factor for change in population.profile), default=1.0)
-    yield "rate", population.rate * min(1.0, by_day)
+    daily_peak = max((change.factor for change in population.profile), default=1.0)
+    yield "rate", population.rate * min(1.0, daily_peak)
     for index, change in enumerate(population.profile):
         yield f"profile[{index}].factor", population.rate * change.factor
     for index, burst in enumerate(population.bursts):
-        yield f"bursts[{index}].factor", population.rate * by_day * burst.factor
+        yield f"bursts[{index}].factor", population.rate * daily_peak * burst.factor

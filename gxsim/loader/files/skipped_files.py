@@ -1,4 +1,4 @@
-"""Files of folders and archives that are not read. An answer has their notes; a refusal gets them from here."""
+"""Collect notes on skipped files, so that an error message can mention them when loading fails."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -11,7 +11,7 @@ _SKIPPED: ContextVar[list[Note]] = ContextVar("skipped")
 
 @contextmanager
 def skipped_files() -> Iterator[list[Note]]:
-    """Yield a list that receives the note on each file that is skipped within."""
+    """Yield a list that receives a note for each file skipped in this context."""
     notes = list[Note]()
     token = _SKIPPED.set(notes)
     try:
@@ -21,6 +21,6 @@ def skipped_files() -> Iterator[list[Note]]:
 
 
 def recorded(note: Note) -> Note:
-    """Return *note*, which is about skipped files, and add it to the list of ``skipped_files`` if there is one."""
+    """Add *note* to the active ``skipped_files`` list, if there is one, and return it."""
     _SKIPPED.get([]).append(note)
     return note

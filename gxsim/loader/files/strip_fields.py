@@ -1,7 +1,7 @@
-"""What gxsim does not read of a live object is not held: the records of servers and tools, and half of a pod's status.
+"""Save memory by dropping the fields of live objects that gxsim never reads.
 
-A spec is held whole, as manifests are applied to it and its templates are compared. The managers of a
-Namespace tell since when it enforces a level of Pod Security.
+Specs are kept whole, because manifests are merged into them and templates are compared. A Namespace keeps its
+``managedFields``, which show when its Pod Security level was set.
 """
 
 from typing import Any, TypedDict
@@ -10,9 +10,9 @@ import msgspec
 
 from gxsim.kube.apiserver.merge import is_of_applier
 
-# Schemas and earlier templates are among the largest objects of a cluster.
-_OF_DEFINITIONS = ("group", "names", "scope")  # all that is read of the spec of a CustomResourceDefinition
-_HELM_RELEASE = "helm.sh/release.v1"  # the type of the Secret with a packed chart (helm pkg/storage/driver/secrets.go)
+# CRD schemas and old templates are among the largest objects in a cluster.
+_OF_DEFINITIONS = ("group", "names", "scope")  # the only CRD spec fields that are read
+_HELM_RELEASE = "helm.sh/release.v1"  # the Secret type that holds a packed chart (helm pkg/storage/driver/secrets.go)
 
 
 class _Condition(TypedDict, total=False):
@@ -53,7 +53,7 @@ class _PodStatus(TypedDict, total=False):
 
 
 def drop_unread(obj: dict[str, Any]) -> None:
-    """Remove from the live *obj* what nothing reads; its values have the types of their fields."""
+    """Remove unused fields from the live *obj* in place. Its field types must already have been checked."""
     kind, metadata = obj["kind"], obj["metadata"]
     if kind != "Namespace" and isinstance(managers := metadata.get("managedFields"), list):
         metadata["managedFields"] = [entry for entry in managers if isinstance(entry, dict) and is_of_applier(entry)]

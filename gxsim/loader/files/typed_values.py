@@ -1,7 +1,7 @@
-"""Plain values as declared types: msgspec decodes, and what does not fit is named with its field and what is expected.
+"""Convert plain values to msgspec types, with errors that name the field and the expected value.
 
-A type says by ``Meta(description=...)`` what its values are called, such as "a weight from 1 to 100". A class that
-msgspec does not know has a method ``of``, which takes a plain value or raises ValueError.
+``Meta(description=...)`` supplies the wording, such as "a weight from 1 to 100". A class that msgspec does not know
+needs a classmethod ``of`` that takes a plain value or raises ValueError.
 """
 
 import types
@@ -32,7 +32,7 @@ _PLAIN = {
 
 
 class Misfit(ScenarioError, ValueError):
-    """A value that does not fit its declared type; *steps* lead to it."""
+    """A value that does not match its declared type. ``steps`` is the path to it."""
 
     def __init__(self, steps: Path, problem: str):
         super().__init__(dotted_path(steps), problem)
@@ -40,39 +40,39 @@ class Misfit(ScenarioError, ValueError):
 
 
 def check_kind(document: Document, kind: str, api_version: str) -> None:
-    """Raise ScenarioError unless *document* says that it is a *kind* of *api_version*."""
+    """Raise ScenarioError unless *document* has this *kind* and *api_version*."""
     value = document.value if isinstance(document.value, dict) else {}
     if (value.get("kind"), value.get("apiVersion")) != (kind, api_version):
-        found = f"{value.get('kind') or 'no kind'} of {value.get('apiVersion') or 'no apiVersion'}"
-        raise document.error((), f"expected a {kind} of {api_version}, got {found}")
+        actual = f"{value.get('kind') or 'no kind'} of {value.get('apiVersion') or 'no apiVersion'}"
+        raise document.error((), f"expected a {kind} of {api_version}, got {actual}")
 
 
 def read_typed(cls: type[T], document: Document, value: Any, path: Path = ()) -> T:
-    """*value*, which stands at *path* of *document*, as a *cls*.
+    """Convert *value*, found at *path* of *document*, to *cls*.
 
-    Raises ScenarioError (file, line, path) for an unknown or missing field and for a value of another type.
+    Raises ScenarioError with file, line and path for an unknown, missing or wrongly typed field.
     """
     try:
         return exactly_typed(cls, value, path)
-    except Misfit as misfit:
-        raise document.error(misfit.steps, misfit.problem) from None
+    except Misfit as error:
+        raise document.error(error.steps, error.problem) from None
 
 
 def exactly_typed(cls: type[T], value: Any, path: Path = ()) -> T:
-    """*value*, which stands at *path*, as a *cls*; raises Misfit, also for a field that this does not have."""
+    """Convert *value*, found at *path*, to *cls*. Raises InvalidFieldError, also for unknown fields."""
     try:
         result = typed(cls, value)
-        for stranger in _strangers(cls, value, ()):
-            raise stranger
-    except Misfit as misfit:
-        raise Misfit((*path, *misfit.steps), misfit.problem) from None
+        for unknown in _strangers(cls, value, ()):
+            raise unknown
+    except Misfit as error:
+        raise Misfit((*path, *error.steps), error.problem) from None
     return result
 
 
 def typed(cls: type[T], value: Any, *, strict: bool = True) -> T:
-    """*value* as a *cls*, without the fields that this does not have; raises Misfit.
+    """Convert *value* to *cls*, ignoring unknown fields. Raises InvalidFieldError.
 
-    Unless *strict*, texts stand for numbers, as in CSV.
+    Unless *strict*, strings are accepted as numbers, as in CSV.
     """
     try:
         return convert(value, cls, strict=strict, dec_hook=_of)
@@ -85,7 +85,7 @@ def _of(cls: Any, value: Any) -> Any:
 
 
 def _misfit(kind: Any, value: Any, path: Path, error: ValidationError, strict: bool) -> Misfit:
-    """What is wrong with the innermost part of *value* that does not fit; *error* is that of the whole."""
+    """Describe the innermost part of *value* that does not match the type *kind*. *error* is for the whole value."""
     for step, part, part_kind in _parts(kind, value):
         try:
             convert(part, part_kind, strict=strict, dec_hook=_of)
@@ -98,18 +98,18 @@ def _misfit(kind: Any, value: Any, path: Path, error: ValidationError, strict: b
     if isinstance(value, dict) and declared:
         missing = next((name for name, field in declared.items() if field.required and name not in value), None)
         if missing is None:
-            return Misfit(path, str(error))  # of the type's __post_init__
+            return Misfit(path, str(error))  # from the type's __post_init__
         misspelt = get_close_matches(missing, [name for name in value if name not in declared], n=1)
         if misspelt:
             return Misfit((*path, *misspelt), f"unknown field; did you mean {missing!r}?")
         return Misfit(path, f"missing field {missing!r}")
     if isinstance(plain, type) and plain not in _PLAIN and not declared:
-        return Misfit(path, str(error))  # of the class
+        return Misfit(path, str(error))  # from the class's `of`
     return Misfit(path, f"expected {_expected(kind)}, got {value!r:.60}")
 
 
 def _strangers(kind: Any, value: Any, path: Path) -> Iterator[Misfit]:
-    """The fields of *value* that are not declared."""
+    """Yield an error for each undeclared field in *value*, recursively."""
     if isinstance(value, dict) and (declared := _declared(_plain(kind))):
         names = (name for name in value if name not in declared)
         yield from (Misfit((*path, name), f"unknown field; {unknown_name(name, list(declared))}") for name in names)
@@ -118,7 +118,7 @@ def _strangers(kind: Any, value: Any, path: Path) -> Iterator[Misfit]:
 
 
 def _parts(kind: Any, value: Any) -> Iterator[tuple[str | int, Any, Any]]:
-    """Field or index, value and type of each part of *value* that has a declared type."""
+    """Yield the key or index, value and declared type of each child of *value*."""
     plain = _plain(kind)
     declared, arguments = _declared(plain), get_args(plain)
     if isinstance(value, dict):
@@ -133,13 +133,13 @@ def _parts(kind: Any, value: Any) -> Iterator[tuple[str | int, Any, Any]]:
 
 @cache
 def _declared(plain: Any) -> dict[str, FieldInfo]:
-    """The fields of a Struct by their names in files; none of any other type."""
+    """Return the fields of a Struct type by YAML name, or {} for any other type."""
     is_struct = isinstance(plain, type) and issubclass(plain, Struct)
     return {field.encode_name: field for field in fields(plain)} if is_struct else {}
 
 
 def _plain(kind: Any) -> Any:
-    """*kind* without what is said about it, and without None."""
+    """Strip ``Annotated`` and ``| None`` from a type."""
     if get_origin(kind) is Annotated:
         return _plain(get_args(kind)[0])
     if get_origin(kind) in (types.UnionType, Union):
@@ -148,9 +148,9 @@ def _plain(kind: Any) -> Any:
 
 
 def _expected(kind: Any) -> str:
-    """What a value of *kind* is called."""
+    """Describe the values of the type *kind* for an error message, such as "an integer"."""
     if get_origin(kind) in (types.UnionType, Union):
         return _expected(get_args(kind)[0])
-    said = (note.description for note in getattr(kind, "__metadata__", ()) if isinstance(note, Meta))
+    descriptions = (meta.description for meta in getattr(kind, "__metadata__", ()) if isinstance(meta, Meta))
     plain = _plain(kind)
-    return next(filter(None, said), None) or _PLAIN.get(get_origin(plain) or plain, "a mapping")
+    return next(filter(None, descriptions), None) or _PLAIN.get(get_origin(plain) or plain, "a mapping")

@@ -1,6 +1,8 @@
-"""Large Lists in YAML, read item by item: the nodes of a whole one take forty times the memory of its text.
+"""Parse YAML in parts, to save memory and time.
 
-kubectl begins each item with a dash in the first column. A text in another form is read as a whole.
+Large Lists are parsed item by item, because the nodes of a whole List take 40 times the memory of its text. kubectl
+starts each item with a dash in the first column, and text in any other layout is parsed whole. Manifest streams are
+parsed document by document, so that documents from an earlier input can be reused.
 """
 
 import re
@@ -8,14 +10,59 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import Any, NamedTuple
 
+from gxsim.loader.files.cache import results_of
 from gxsim.loader.files.yaml_values import YamlDocument, YamlError, can_be_cut, child, yaml_documents
 
+# Neither scalars nor anchors extend past a document separator.
+_BEFORE_DOCUMENT = re.compile(rb"\n(?=---\s)")
+# Exports are not cached: Lists are parsed item by item, and the loader mutates live objects.
+_OF_EXPORTS = (b"\nitems:", b"\n  uid:", b"\n  resourceVersion:")
+
+
+def manifests_read_once(text: bytes) -> list[YamlDocument]:
+    """Parse *text* like ``yaml_documents``, with caching. Return [] if there is no cache or it must be parsed whole."""
+    cached = results_of("yaml")
+    if cached is None or any(mark in text for mark in _OF_EXPORTS):
+        return []
+    if not can_be_cut(text) or text.count(b"\r") != text.count(b"\r\n"):
+        return []
+    bounds = [0, *(match.end() for match in _BEFORE_DOCUMENT.finditer(text)), len(text)]
+    documents, lines_before = list[YamlDocument](), 0
+    for begin, end in pairwise(bounds):
+        part = text[begin:end]
+        if part not in cached:
+            cached[part] = _manifests(part)
+        if cached[part] is None:
+            return []
+        documents += (document._replace(line=lines_before + document.line) for document in cached[part])
+        lines_before += part.count(b"\n")
+    return documents
+
+
+def _manifests(part: bytes) -> list[YamlDocument] | None:
+    """Parse one part of a stream. Return None unless it is a plain manifest: errors and aliases need the whole file."""
+    try:
+        documents = yaml_documents(part, has_aliases=False)
+    except YamlError:
+        return None
+    is_plain = all(
+        isinstance(document.node, bytes) and not document.repeated and not _is_returned(document)
+        for document in documents
+    )
+    return documents if is_plain else None
+
+
+def _is_returned(document: YamlDocument) -> bool:
+    metadata = document.value.get("metadata")
+    return isinstance(metadata, dict) and ("uid" in metadata or "resourceVersion" in metadata)
+
+
 _ITEMS = re.compile(rb"(?:\A|\n)items:\r?\n(?=- )")
-_NEXT = re.compile(rb"\n(?=[^\s#])")  # before the next item, or whatever follows the last
+_NEXT = re.compile(rb"\n(?=[^\s#])")  # before the next item, or whatever follows the last one
 
 
 class Items(NamedTuple):
-    """The items of the List that is document number *document*: the first one's *line*, and their *bounds* in bytes."""
+    """The unparsed items of a List: its ``document`` number, the first item's ``line``, and byte ``bounds``."""
 
     document: int
     line: int
@@ -23,25 +70,28 @@ class Items(NamedTuple):
 
 
 def lists_without_items(text: bytes) -> tuple[list[YamlDocument], dict[int, Items]]:
-    """The documents of *text*, and by their number the items that Lists among them are without; raises YamlError."""
-    parts, by_line, at, line = list[bytes](), dict[int, list[int]](), 0, 1
+    """Parse *text* with the items of its Lists left out. Raises YamlError.
+
+    Return the documents, and the deferred items by document number. Pass those to ``read_items``.
+    """
+    parts, by_line, offset, line = list[bytes](), dict[int, list[int]](), 0, 1
     is_plain = can_be_cut(text) and text.count(b"\r") == text.count(b"\r\n")
-    while is_plain and (items := _ITEMS.search(text, max(at - 1, 0))):
+    while is_plain and (items := _ITEMS.search(text, max(offset - 1, 0))):
         bounds = _bounds(text, items.end())
-        line += text.count(b"\n", at, bounds[0])
+        line += text.count(b"\n", offset, bounds[0])
         by_line[line], item_lines = bounds, text.count(b"\n", bounds[0], bounds[-1])
-        parts += text[at : bounds[0]].rstrip(), b" []", b"\n" * (item_lines + 1)
-        at, line = bounds[-1], line + item_lines
+        parts += text[offset : bounds[0]].rstrip(), b" []", b"\n" * (item_lines + 1)
+        offset, line = bounds[-1], line + item_lines
     try:
-        documents = yaml_documents(b"".join([*parts, text[at:]])) if parts else []
+        documents = yaml_documents(b"".join([*parts, text[offset:]])) if parts else []
     except YamlError:
         documents = []
-    cut = {
+    deferred = {
         number: Items(number, line, by_line[line])
         for number, document in enumerate(documents)
         if _is_list(document) and (line := _items_node(document).start_mark.line + 2) in by_line
     }
-    return (documents, cut) if parts and len(cut) == len(by_line) else (yaml_documents(text), {})
+    return (documents, deferred) if parts and len(deferred) == len(by_line) else (yaml_documents(text), {})
 
 
 def _is_list(document: YamlDocument) -> bool:
@@ -50,12 +100,12 @@ def _is_list(document: YamlDocument) -> bool:
 
 
 def _items_node(document: YamlDocument) -> Any:
-    assert not isinstance(document.node, bytes)  # as only a single object has its text
+    assert not isinstance(document.node, bytes)  # only single objects keep their text instead of a node
     return child(document.node, "items")
 
 
 def _bounds(text: bytes, begin: int) -> list[int]:
-    """Where each item from *begin* on begins, and where the last one ends."""
+    """Return the start offset of each item from *begin* on, followed by the end of the last one."""
     bounds = [begin]
     for match in _NEXT.finditer(text, begin):
         bounds.append(match.end())
@@ -65,9 +115,10 @@ def _bounds(text: bytes, begin: int) -> list[int]:
 
 
 def read_items(text: bytes, items: Items) -> Iterator[tuple[YamlDocument, tuple[int, int] | None]]:
-    """Each of the *items* with its bounds, if it can be read alone; raises YamlError.
+    """Yield each item with its byte range. Raises YamlError.
 
-    From the first one on that cannot, as it names an anchor of another one or is wrong, they come from the whole text.
+    If an item cannot be parsed alone, because it uses an alias or is invalid, it and all later items come from parsing
+    the whole text, and their range is None.
     """
     line = items.line
     for index, (begin, end) in enumerate(pairwise(items.bounds)):
@@ -86,12 +137,12 @@ def read_items(text: bytes, items: Items) -> Iterator[tuple[YamlDocument, tuple[
 
 
 def as_document(item: bytes) -> bytes:
-    """The text of an *item* without its dash; any other text as it is."""
+    """Replace the leading dash of a list *item* with a space. Any other text is returned unchanged."""
     return b" " + item[1:] if item.startswith(b"- ") else item
 
 
 def _alone(text: bytes) -> YamlDocument | None:
-    """The one object in *text*; None where it is something else, or has aliases, whose bound is that of a file."""
+    """Parse *text* as one object. Return None for anything else, and for aliases, which are limited per file."""
     try:
         documents = yaml_documents(text, has_aliases=False)
     except YamlError:

@@ -1,8 +1,7 @@
-"""YAML as kubectl reads it: the C library parses, this module makes plain values. The only importer of yaml.
+"""Parse YAML into plain values the way kubectl does. This is the only module that imports ``yaml``.
 
-kubectl converts YAML to JSON by sigs.k8s.io/yaml, whose scalars are those of goyaml.v2 (resolve.go): no dates, no base
-60, ``=`` a string, numbers such as ``1e3`` and ``0644``. A key given twice has its last value; an anchor set again
-holds from there on.
+kubectl uses sigs.k8s.io/yaml, whose scalars follow goyaml.v2 (resolve.go): no dates, no base 60, ``=`` is a string, and
+``1e3`` and ``0644`` are numbers. A duplicate key takes its last value. A redefined anchor applies from there on.
 """
 
 import functools
@@ -17,32 +16,32 @@ from yaml.composer import Composer
 
 from gxsim.model.base.input_limits import TIMES, at_most
 
-Repeated = tuple[int, str]  # the line of a key that is given twice, and the key
+Repeated = tuple[int, str]  # the line and name of a duplicate key
 
 _Loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-_PLAIN = "plain"  # the tag of an untagged scalar without quotes
+_PLAIN = "plain"  # the tag given to untagged, unquoted scalars
 _STR, _MAP, _SEQ = "tag:yaml.org,2002:str", "tag:yaml.org,2002:map", "tag:yaml.org,2002:seq"
-# Other tags change nothing: resolvableTag in goyaml.v2 (resolve.go).
+# Other tags are ignored: resolvableTag in goyaml.v2 (resolve.go).
 _RESOLVED = tuple(f"tag:yaml.org,2002:{name}" for name in ("bool", "int", "float", "null", "timestamp"))
 _WORDS: dict[str, Any] = {
     **dict.fromkeys(("", "~", "null", "Null", "NULL"), None),
     **dict.fromkeys(("true", "True", "TRUE", "yes", "Yes", "YES", "on", "On", "ON"), True),
     **dict.fromkeys(("false", "False", "FALSE", "no", "No", "NO", "off", "Off", "OFF"), False),
 }
-# goyaml.v2 refuses documents of so many values that come from aliases for the most part (allowedAliasRatio, decode.go).
+# goyaml.v2 rejects documents of this many values if most come from aliases (allowedAliasRatio in decode.go).
 MOST_VALUES = 4_000_000 * TIMES
-MOST_LETTERS = 50_000_000 * TIMES  # in these values; an API server takes 3 MB for one object
-MOST_DIGITS = 300  # of a number: a float has no larger one
-# What keeps the lines of a document from being read alone: a directive before it, line ends that only YAML counts.
+MOST_LETTERS = 50_000_000 * TIMES  # in those values; an API server accepts 3 MB per object
+MOST_DIGITS = 300  # a longer number does not fit a float
+# These prevent parsing a document's lines separately: a directive, and line breaks that only YAML counts.
 _ACROSS_LINES = (b"%TAG", *(end.encode() for end in "\x85\u2028\u2029"))
-_BEGUN = object()  # in place of a value whose parts are not read yet
+_BEGUN = object()  # placeholder for a value that is still being built
 _NOT_FINITE = re.compile(r"[-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN)")
 _INTEGER = re.compile(r"([-+]?)(?:0b([01]+)|0[xX]([0-9a-fA-F]+)|0[oO]?([0-7]+)|(0|[1-9][0-9]*))")
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
 
 
 class YamlError(Exception):
-    """Text that is no YAML, at a line where that is known."""
+    """Invalid YAML. ``line`` is None if unknown."""
 
     def __init__(self, problem: str, line: int | None = None):
         super().__init__(problem)
@@ -51,10 +50,10 @@ class YamlError(Exception):
 
 
 class YamlDocument(NamedTuple):
-    """A ``value`` at a ``line``, the ``node`` that knows the lines of its fields, and keys that are ``repeated`` in it.
+    """A parsed ``value``, its first ``line``, its ``node`` tree for line lookups, and its ``repeated`` keys.
 
-    Nodes take ten times the memory of values, so that a single object has its text in their place: see ``node_of``.
-    It is ``appended`` if no ``---`` stands before it although it is not the first one.
+    Nodes take ten times the memory of values, so a single object keeps its text in ``node`` instead (see
+    ``compose_node``). ``appended`` is True if it follows another object without ``---``.
     """
 
     value: Any
@@ -65,7 +64,7 @@ class YamlDocument(NamedTuple):
 
 
 def yaml_documents(text: bytes, *, has_aliases: bool = True) -> list[YamlDocument]:
-    """Each document of *text* that is not empty; raises YamlError, also for an alias unless it *has aliases*."""
+    """Parse the non-empty documents of *text*. Raises YamlError, also for any alias unless *has_aliases* is set."""
     try:
         return list(_documents(_KubernetesLoader, text, has_aliases=has_aliases))
     except yaml.composer.ComposerError as error:
@@ -83,7 +82,7 @@ def yaml_documents(text: bytes, *, has_aliases: bool = True) -> list[YamlDocumen
 
 @functools.lru_cache(maxsize=16)
 def node_of(text: bytes) -> yaml.Node:
-    """The node of the document that *text* begins with."""
+    """Return the node tree of the first document in *text*."""
     loader = _KubernetesLoader(text)
     loader.check_node()
     node: yaml.Node = loader.get_node()
@@ -91,9 +90,9 @@ def node_of(text: bytes) -> yaml.Node:
 
 
 def child(node: yaml.Node | None, step: str | int) -> yaml.Node | None:
-    """The node of a field's value or of an item; None where there is none."""
+    """Return the node of the field or list item *step*, or None."""
     if isinstance(node, yaml.MappingNode):
-        # From the end, as the last one of a repeated key holds.
+        # Search backwards, because the last duplicate wins.
         return next((value for key, value in reversed(node.value) if getattr(key, "value", None) == str(step)), None)
     if isinstance(node, yaml.SequenceNode) and isinstance(step, int) and step < len(node.value):
         item: yaml.Node = node.value[step]
@@ -102,7 +101,7 @@ def child(node: yaml.Node | None, step: str | int) -> yaml.Node | None:
 
 
 def can_be_cut(text: bytes) -> bool:
-    """Whether lines of *text* mean the same without the others."""
+    """Return True if a range of lines of *text* has the same meaning when parsed alone."""
     return not any(mark in text for mark in _ACROSS_LINES)
 
 
@@ -130,35 +129,35 @@ def _documents(loader_class: Any, text: bytes, *, has_aliases: bool) -> Iterator
         loader.dispose()
 
 
-def _check_aliases(node: yaml.Node, expanded: Counter[str], written: int) -> None:
-    """Add what *node* stands for to what its file has *expanded* to; raise YamlError where that is too much.
+def _check_aliases(node: yaml.Node, expanded: Counter[str], text_length: int) -> None:
+    """Add the expanded size of *node* to the file's totals in *expanded*. Raises YamlError above the limits.
 
-    A file of so many letters as are *written* may have as many values: each takes one or more.
+    A file may always have as many values as it has characters, because each value takes at least one.
     """
     for unit, size, bound in zip(("values", "letters"), _size(node, {}), (MOST_VALUES, MOST_LETTERS), strict=True):
         expanded[unit] += size
-        most = max(bound, written)
-        if expanded[unit] > most:
-            raise YamlError(f"aliases expand to {expanded[unit]:,} {unit}; expected {at_most(most)}", 1)
+        limit = max(bound, text_length)
+        if expanded[unit] > limit:
+            raise YamlError(f"aliases expand to {expanded[unit]:,} {unit}; expected {at_most(limit)}", 1)
 
 
-def _size(node: yaml.Node, known: dict[int, tuple[int, int]]) -> tuple[int, int]:
-    """How many values and letters *node* stands for, where each alias counts as all that it names."""
+def _size(node: yaml.Node, memo: dict[int, tuple[int, int]]) -> tuple[int, int]:
+    """Count the values and characters of *node* with all aliases expanded. *memo* is keyed by node id."""
     if isinstance(node, yaml.ScalarNode):
         return 1, len(node.value)
-    if id(node) not in known:
+    if id(node) not in memo:
         mapping = isinstance(node, yaml.MappingNode)
-        sizes = [_size(item[1] if mapping else item, known) for item in node.value]
-        keys = sum(_size(key, known)[1] for key, _ in node.value) if mapping else 0
-        known[id(node)] = 1 + sum(values for values, _ in sizes), keys + sum(letters for _, letters in sizes)
-    return known[id(node)]
+        sizes = [_size(item[1] if mapping else item, memo) for item in node.value]
+        keys = sum(_size(key, memo)[1] for key, _ in node.value) if mapping else 0
+        memo[id(node)] = 1 + sum(values for values, _ in sizes), keys + sum(letters for _, letters in sizes)
+    return memo[id(node)]
 
 
 def _appended(root: yaml.Node) -> list[yaml.Node]:
-    """The objects of a document: itself, or each of several that stand one after the other without ``---``.
+    """Split a document into the objects that were concatenated without ``---``.
 
-    So ``kubectl get -o yaml >> FILE`` leaves them: as one mapping, whose keys begin again. A key that is given twice
-    within an object begins no other one.
+    ``kubectl get -o yaml >> FILE`` produces one mapping whose keys start over. A duplicate key inside an incomplete
+    object does not start a new one.
     """
     if not isinstance(root, yaml.MappingNode) or not root.value:
         return [root]
@@ -181,14 +180,14 @@ def _appended(root: yaml.Node) -> list[yaml.Node]:
 
 
 def _is_object(keys: set[str]) -> bool:
-    """Whether *keys* are those of a whole object, or of a List, of which kubectl writes the kind last."""
+    """Return True if *keys* make up a whole object or a List, whose kind kubectl writes last."""
     return "items" in keys or {"kind", "metadata"} <= keys
 
 
 class _KubernetesLoader(_Loader):
-    """The safe loader, which leaves it to this module what a scalar without quotes means."""
+    """The safe loader, with unquoted scalars left unresolved for this module."""
 
-    # The parser calls both for each node, for tags by path, of which there are none: built-ins do nothing faster.
+    # The parser calls both for every node to resolve path tags. There are none, and built-ins are the fastest no-ops.
     descend_resolver = staticmethod(operator.is_)
     ascend_resolver = staticmethod(tuple)
 
@@ -199,7 +198,7 @@ class _KubernetesLoader(_Loader):
 
 
 class _AnchorsAgain(Composer, _KubernetesLoader):
-    """The same with the composer in Python, which lets an anchor be set again."""
+    """A slower loader with the Python composer, which allows an anchor to be redefined."""
 
     def __init__(self, text: bytes):
         _KubernetesLoader.__init__(self, text)  # type: ignore[call-arg]
@@ -212,7 +211,7 @@ class _AnchorsAgain(Composer, _KubernetesLoader):
 
 
 class _Values:
-    """Plain values of the nodes of one document; what several aliases name is one value."""
+    """Builds plain values from the nodes of one document. All aliases of a node share one value."""
 
     def __init__(self, loader: Any, repeated: list[Repeated]):
         self._loader = loader
@@ -264,7 +263,7 @@ class _Values:
 
 @functools.lru_cache(maxsize=1 << 12)
 def _key(text: str) -> str:
-    """A key as JSON writes it: ``8080: x`` has the key "8080", ``on: x`` the key "true"."""
+    """Convert a key as JSON would: ``8080: x`` has the key "8080", and ``on: x`` the key "true"."""
     value = _scalar(text)
     if isinstance(value, bool) or value is None:
         return {True: "true", False: "false", None: "null"}[value]
@@ -273,7 +272,7 @@ def _key(text: str) -> str:
 
 @functools.lru_cache(maxsize=1 << 16)
 def _scalar(text: str) -> Any:
-    """The value of a scalar without quotes."""
+    """Convert an unquoted scalar to None, a bool, a number or a string."""
     if text in _WORDS:
         return _WORDS[text]
     if text[0] not in "+-.0123456789" or len(text) > MOST_DIGITS:

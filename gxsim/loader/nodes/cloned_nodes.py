@@ -1,4 +1,4 @@
-"""Nodes like one that the input has: ``like=NAME,count=2``."""
+"""Clone existing nodes, as requested by ``like=NAME,count=2``."""
 
 import copy
 import itertools
@@ -18,18 +18,18 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import Node, labels_of_twin
 
 CORDON = "node.kubernetes.io/unschedulable"  # the taint of a cordoned node
-# Keys of taints that say how one node is doing: conditions and the cordon (kubernetes.io, "Taints and Tolerations"),
-# a shutdown (k8s.io/cloud-provider api/well_known_taints.go), and Karpenter's (pkg/apis/v1/taints.go).
+# Taints that describe one node's current state: conditions and the cordon (kubernetes.io, "Taints and Tolerations"),
+# shutdown (k8s.io/cloud-provider api/well_known_taints.go) and Karpenter's disruption (pkg/apis/v1/taints.go).
 _PASSING = ("node.kubernetes.io/", "node.cloudprovider.kubernetes.io/", "karpenter.sh/disrupt", *TAINTS)
 
 
 def is_lasting(key: str) -> bool:
-    """Whether a taint with this *key* is one of the node's pool, which a further node has, too."""
+    """Return True if a taint with this *key* belongs to the node pool, so that a new node has it too."""
     return not key.startswith(_PASSING)
 
 
 def with_twins(documents: Sequence[Document], shapes: Sequence[str]) -> tuple[list[Document], list[str]]:
-    """*documents* with the twins that *shapes* ask for, and the other shapes. Raises ScenarioError."""
+    """Return *documents* plus the node clones that *shapes* request, and the remaining shapes. Raises ScenarioError."""
     result = list(documents)
     texts = [text for shape in items_of(shapes) for text in plain_shapes(Argument("node_shapes", shape), documents)]
     for shape in filter(asks_for_twins, texts):
@@ -44,17 +44,17 @@ def with_twins(documents: Sequence[Document], shapes: Sequence[str]) -> tuple[li
 
 
 def plain_shapes(shape: Argument, documents: Sequence[Document]) -> list[str]:
-    """What *shape* means beside the nodes among *documents*, if it names a machine type. Raises ScenarioError."""
-    return without_types(shape, [Present.written(*one) for one in by_name(documents, "Node").items()])
+    """Expand a *shape* that names a machine type or node, given the Nodes in *documents*. Raises ScenarioError."""
+    return without_types(shape, [Present.written(*entry) for entry in by_name(documents, "Node").items()])
 
 
 def asks_for_twins(shape: str) -> bool:
-    """Whether *shape* has the field ``like``."""
+    """Return True if *shape* has the field ``like``."""
     return any(name == "like" for name, _ in written_fields(shape))
 
 
 def name_and_count(shape: Argument) -> tuple[str, int]:
-    """The node that *shape* copies, and how often. Raises ScenarioError."""
+    """Parse ``like=NAME,count=N`` into the node name and count. Raises ScenarioError."""
     written = written_fields(shape.value)
     fields = {"count": "1", **dict(written)}
     if fields.keys() != {"like", "count"} or len(dict(written)) < len(written) or not fields["count"].isdecimal():
@@ -68,66 +68,73 @@ def name_and_count(shape: Argument) -> tuple[str, int]:
 
 
 def twins(documents: Sequence[Document], node: Document, count: int) -> list[Document]:
-    """*count* Nodes like *node*, under names that *documents* do not have.
+    """Return documents for *count* clones of *node*, with names that *documents* do not use.
 
-    Each gets a CSINode like its own, and as much room for volumes as it has left.
+    Each clone also gets copies of the node's CSINode and CSIStorageCapacity objects.
     """
     name, taken = node.value["metadata"]["name"], by_name(documents, "Node")
     originals = [document.value for document in (node, by_name(documents, "CSINode").get(name)) if document]
     names = (twin for number in itertools.count(1) if (twin := f"{name}-twin-{number}") not in taken)
     source = SOURCE if node.file == SOURCE else "add_node"
-    capacities = [one.value for one in documents if name in _topology(one.value).values()]
+    capacities = [document.value for document in documents if name in _topology(document.value).values()]
     return [
         Document(value, source)
         for twin in itertools.islice(names, count)
-        for value in (*(_twin(one, twin) for one in originals), *(_capacity(one, name, twin) for one in capacities))
+        for value in (
+            *(_twin(original, twin) for original in originals),
+            *(_capacity(original, name, twin) for original in capacities),
+        )
     ]
 
 
 def _topology(value: Any) -> Mapping[str, Any]:
-    """The labels of the nodes that *value* is about, if it is a CSIStorageCapacity."""
+    """Return the node labels that *value* selects if it is a CSIStorageCapacity, otherwise {}."""
     is_capacity = isinstance(value, dict) and value.get("kind") == "CSIStorageCapacity"
     topology = value.get("nodeTopology") if is_capacity and isinstance(value.get("metadata"), dict) else None
     labels = topology.get("matchLabels") if isinstance(topology, dict) else None
     return labels if isinstance(labels, dict) else {}
 
 
-def _capacity(value: Mapping[str, Any], node: str, twin: str) -> dict[str, Any]:
-    """The CSIStorageCapacity *value* of *node* as one of its *twin*."""
-    own = value["metadata"]
-    metadata = {"name": f"{own.get('name')}-{twin}", "namespace": own.get("namespace"), "labels": own.get("labels")}
-    labels = {key: twin if text == node else text for key, text in _topology(value).items()}
+def _capacity(value: Mapping[str, Any], node: str, clone: str) -> dict[str, Any]:
+    """Copy the CSIStorageCapacity *value* of *node* for the node named *clone*."""
+    original = value["metadata"]
+    metadata = {
+        "name": f"{original.get('name')}-{clone}",
+        "namespace": original.get("namespace"),
+        "labels": original.get("labels"),
+    }
+    labels = {key: clone if text == node else text for key, text in _topology(value).items()}
     metadata = {field: part for field, part in metadata.items() if part}
     return {**value, "metadata": metadata, "nodeTopology": {"matchLabels": labels}}
 
 
 def by_name(documents: Sequence[Document], kind: str) -> dict[str, Document]:
-    """The last document of each object of *kind*, which has no namespace."""
+    """Return the last document of each object of the cluster-scoped *kind*, by name."""
     subjects = ((*subject_of(document).partition(" "), document) for document in documents)
-    return {name: document for own, _, name, document in subjects if own == kind and name}
+    return {name: document for document_kind, _, name, document in subjects if document_kind == kind and name}
 
 
 def _twin(value: Mapping[str, Any], name: str) -> dict[str, Any]:
-    """A Node or CSINode called *name* that is otherwise like *value*, without what only one object can have."""
-    twin = copy.deepcopy(dict(value))
-    metadata = twin["metadata"]
-    for own in ("uid", "resourceVersion", "creationTimestamp", "ownerReferences"):
-        metadata.pop(own, None)
+    """Copy a Node or CSINode under a new *name*, without its identity, conditions and transient taints."""
+    clone = copy.deepcopy(dict(value))
+    metadata = clone["metadata"]
+    for field in ("uid", "resourceVersion", "creationTimestamp", "ownerReferences"):
+        metadata.pop(field, None)
     original, metadata["name"] = metadata["name"], name
-    if twin["kind"] == "Node":
+    if clone["kind"] == "Node":
         metadata["labels"] = labels_of_twin(metadata.get("labels") or {}, original, name)
-        spec = twin.get("spec") or {}
+        spec = clone.get("spec") or {}
         spec.pop("providerID", None)
         spec.pop("unschedulable", None)
         spec["taints"] = [taint for taint in spec.get("taints") or () if is_lasting(str(taint.get("key")))]
-        (twin.get("status") or {}).pop("conditions", None)  # a new machine is healthy
-        if network := spec.pop("podCIDR", None):  # podCIDRs stay: its pods get a network of the same size
+        (clone.get("status") or {}).pop("conditions", None)  # a new machine is healthy
+        if network := spec.pop("podCIDR", None):  # podCIDRs are kept, so that the clone's pod network has the same size
             spec["podCIDRs"] = spec.get("podCIDRs") or [network]
-    return twin
+    return clone
 
 
 def with_cloned_nodes(cluster: Cluster, nodes: Sequence[Node]) -> Cluster:
-    """*cluster* with a new node like each of *nodes* behind the others."""
+    """Return *cluster* with a replacement for each of *nodes* appended, named ``NAME-new``."""
     taken = {node.name for node in cluster.nodes}
     names = {
         node.name: next(name for n in itertools.count(1) if (name := node.name + "-new" * n) not in taken)
@@ -142,9 +149,9 @@ def with_cloned_nodes(cluster: Cluster, nodes: Sequence[Node]) -> Cluster:
 
 
 def _replacement(node: Node, name: str) -> Node:
-    """A new machine of the same pool and zone, without images.
+    """Build a new node in the same pool and zone as *node*, without cached images.
 
-    EKS launches it in the zone of the old one (docs.aws.amazon.com/eks/latest/userguide/managed-node-update-behavior).
+    EKS launches it in the old node's zone (docs.aws.amazon.com/eks/latest/userguide/managed-node-update-behavior).
     """
     return Node(
         name=name,
@@ -152,7 +159,7 @@ def _replacement(node: Node, name: str) -> Node:
         annotations=node.annotations,
         allocatable=node.allocatable,
         capacity=node.capacity,
-        taints=tuple(one for one in node.taints if is_lasting(one.key)),
+        taints=tuple(taint for taint in node.taints if is_lasting(taint.key)),
         kubelet_version=node.kubelet_version,
         pod_networks=node.pod_networks,
         source=node.source,

@@ -1,4 +1,4 @@
-"""CSINodes for nodes that only a shape describes: how many volumes they attach, and which ones they reach."""
+"""Create CSINodes, with attach limits and topology keys, for nodes built from a node shape."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -12,37 +12,41 @@ from gxsim.util.units import counted, listed
 
 
 def with_csi_nodes(cluster: Cluster, nodes: Sequence[Node]) -> tuple[Cluster, list[Note]]:
-    """*cluster* with a CSINode for those of its *nodes* that are made from a shape, and what is assumed of these.
+    """Return *cluster* with a CSINode for each of *nodes* that was built from a shape, and notes on assumed limits.
 
-    It has the drivers of the other CSINodes, each with its smallest limit unless the shape says one, and those of their
-    topology keys whose labels follow from the name or the zone of the node. The node gets these labels.
+    Each gets the drivers of the other CSINodes at their lowest limit, unless the shape sets one. It also gets the
+    topology keys whose values follow from its name or zone, and the node gets those labels.
     """
-    known = {csi_node.name: csi_node for csi_node in cluster.csi_nodes}
+    csi_nodes = {csi_node.name: csi_node for csi_node in cluster.csi_nodes}
     shaped = [node for node in nodes if node.source == SOURCE]
-    shaped = [node for node in shaped if attach_limit(node) is not None or (known and node.name not in known)]
+    shaped = [node for node in shaped if attach_limit(node) is not None or (csi_nodes and node.name not in csi_nodes)]
     if not shaped:
         return cluster, []
-    least, drivers = _least_limits(cluster.csi_nodes), _attaching_drivers(cluster)
+    lowest, drivers = _least_limits(cluster.csi_nodes), _attaching_drivers(cluster)
     keys = {driver: keys for csi_node in cluster.csi_nodes for driver, keys in csi_node.topology_keys.items()}
     others = [node for node in cluster.nodes if node.source != SOURCE]
-    labelled = _with_labels(shaped, others, sorted({key for own in keys.values() for key in own}))
+    labelled = _with_labels(shaped, others, sorted({key for driver_keys in keys.values() for key in driver_keys}))
     notes = []
     for node in labelled.values():
-        stated = attach_limit(node)
-        limits = least if stated is None else dict.fromkeys((*least, *drivers), stated)
-        topology = {driver: own for driver, own in keys.items() if all(key in node.labels for key in own)}
-        known[node.name] = CSINode(name=node.name, limits=limits, topology_keys=topology, assumed=True)
-        if stated is None and least:
-            notes.append(Note(category=ASSUMED, subject=f"CSINode {node.name}", reason=_reason(least)))
+        configured = attach_limit(node)
+        limits = lowest if configured is None else dict.fromkeys((*lowest, *drivers), configured)
+        topology = {
+            driver: driver_keys
+            for driver, driver_keys in keys.items()
+            if all(key in node.labels for key in driver_keys)
+        }
+        csi_nodes[node.name] = CSINode(name=node.name, limits=limits, topology_keys=topology, assumed=True)
+        if configured is None and lowest:
+            notes.append(Note(category=ASSUMED, subject=f"CSINode {node.name}", reason=_reason(lowest)))
     all_nodes = tuple(labelled.get(node.name, node) for node in cluster.nodes)
-    return replace(cluster, nodes=all_nodes, csi_nodes=tuple(known.values())), notes
+    return replace(cluster, nodes=all_nodes, csi_nodes=tuple(csi_nodes.values())), notes
 
 
 def notes_on_missing_drivers(cluster: Cluster) -> Iterator[Note]:
-    """A note for each provisioner whose driver is missing on nodes that take any pod."""
-    open_to_all = {node.name for node in cluster.nodes if not node.taints}
+    """Yield a note for each provisioner whose CSI driver is missing on untainted nodes."""
+    untainted = {node.name for node in cluster.nodes if not node.taints}
     for driver in dict.fromkeys(storage_class.provisioner for storage_class in cluster.storage_classes):
-        if names := [name for name in cluster.nodes_without_driver(driver) if name in open_to_all]:
+        if names := [name for name in cluster.nodes_without_driver(driver) if name in untainted]:
             reason = (
                 f"not in the CSINode of {listed(names)}; gxsim keeps pods with new volumes off those nodes, but "
                 "kube-scheduler may not"
@@ -56,44 +60,45 @@ def _reason(limits: Mapping[str, int]) -> str:
 
 
 def _least_limits(csi_nodes: Sequence[CSINode]) -> dict[str, int]:
-    """The smallest limit of each driver that has one on any node."""
-    least: dict[str, int] = {}
+    """Return the lowest attach limit of each driver across *csi_nodes*."""
+    lowest: dict[str, int] = {}
     for csi_node in csi_nodes:
-        least |= {driver: min(limit, least.get(driver, limit)) for driver, limit in csi_node.limits.items()}
-    return least
+        lowest |= {driver: min(limit, lowest.get(driver, limit)) for driver, limit in csi_node.limits.items()}
+    return lowest
 
 
 def _attaching_drivers(cluster: Cluster) -> list[str]:
-    """The drivers of the classes and volumes of *cluster* that attach a volume to a node."""
-    names = {known.provisioner for known in cluster.storage_classes} | {known.csi_driver for known in cluster.volumes}
+    """Return the drivers of the cluster's StorageClasses and PVs that attach volumes to nodes."""
+    names = {storage_class.provisioner for storage_class in cluster.storage_classes}
+    names |= {volume.csi_driver for volume in cluster.volumes}
     return [name for name in sorted(names) if attaches(name, cluster.csi_drivers, otherwise=is_csi(name, cluster))]
 
 
 def _with_labels(shaped: Sequence[Node], others: Sequence[Node], keys: Sequence[str]) -> dict[str, Node]:
-    """The *shaped* nodes by name, with the labels *keys* as far as the *others* show what they follow from."""
-    naming = [key for key in keys if _names_its_node(key, others)]
+    """Return the *shaped* nodes by name, with each label in *keys* whose value can be inferred from *others*."""
+    node_name_keys = [key for key in keys if _names_its_node(key, others)]
     zones = {node.labels.get(ZONE) for node in shaped}
     by_zone = {zone: dict(labels_of_zone(zone, others, keys)) for zone in zones}
     return {
         node.name: replace(
-            node, labels={**by_zone[node.labels.get(ZONE)], **dict.fromkeys(naming, node.name), **node.labels}
+            node, labels={**by_zone[node.labels.get(ZONE)], **dict.fromkeys(node_name_keys, node.name), **node.labels}
         )
         for node in shaped
     }
 
 
 def _names_its_node(key: str, nodes: Sequence[Node]) -> bool:
-    """Whether the label *key* is the name of each of *nodes* that has it, as with drivers of local disks."""
-    having = [node for node in nodes if key in node.labels]
-    return bool(having) and all(node.labels[key] in (node.name, node.labels.get(HOSTNAME)) for node in having)
+    """Return True if the label *key* equals the node's name wherever it is set, as with local disk drivers."""
+    labelled = [node for node in nodes if key in node.labels]
+    return bool(labelled) and all(node.labels[key] in (node.name, node.labels.get(HOSTNAME)) for node in labelled)
 
 
 def labels_of_zone(zone: str | None, nodes: Sequence[Node], keys: Sequence[str]) -> Iterator[tuple[str, str]]:
-    """The labels among *keys* that all *nodes* of *zone* share, or that are a driver's own name for the zone."""
+    """Yield the labels in *keys* that all *nodes* in *zone* share, or that are a driver's alias of the zone label."""
     for key in keys:
-        having = [node.labels for node in nodes if key in node.labels]
-        values = {labels[key] for labels in having if labels.get(ZONE) == zone}
+        label_sets = [node.labels for node in nodes if key in node.labels]
+        values = {labels[key] for labels in label_sets if labels.get(ZONE) == zone}
         if len(values) == 1:
             yield key, values.pop()
-        elif zone and key.endswith("zone") and all(labels[key] == labels.get(ZONE) for labels in having):
+        elif zone and key.endswith("zone") and all(labels[key] == labels.get(ZONE) for labels in label_sets):
             yield key, zone

@@ -1,6 +1,7 @@
-"""The machine types of cloud providers that gxsim knows: what they leave for pods, and their list prices.
+"""Cloud machine types, with their allocatable resources and list prices.
 
-docs/machine-types.md names the sources of ``machine_types.csv``.
+docs/concepts/capacity.md lists the sources of ``machine_types.csv``. Prices are on-demand list prices for Linux in one
+region.
 """
 
 import csv
@@ -10,12 +11,12 @@ from pathlib import Path
 from typing import NamedTuple
 
 TYPE_LABELS = ("node.kubernetes.io/instance-type", "beta.kubernetes.io/instance-type")
-NO_TYPES = ("", "k3s", "rke2")  # their own cloud provider writes its name there (k3s pkg/cloudprovider/instances.go)
+NO_TYPES = ("", "k3s", "rke2")  # their built-in cloud provider sets its own name (k3s pkg/cloudprovider/instances.go)
 PLATFORMS = {"aws": "EKS", "gcp": "GKE", "azure": "AKS", "hetzner": "K3s", "digitalocean": "DOKS"}
 
 
 class MachineType(NamedTuple):
-    """One row of the table, as texts; what is not known is empty."""
+    """One row of the table. All values are strings, and unknown ones are empty."""
 
     provider: str
     type: str
@@ -32,12 +33,12 @@ class MachineType(NamedTuple):
 
 @cache
 def machine_types() -> dict[str, MachineType]:
-    """All by their names in lower case."""
+    """Return all machine types, keyed by lower-case name."""
     with Path(__file__).with_suffix(".csv").open(encoding="utf-8", newline="") as file:
         rows = (MachineType(*(row[name] for name in MachineType._fields)) for row in csv.DictReader(file))
         return {row.type.lower(): row for row in rows}
 
 
 def machine_type_of(labels: Mapping[str, str]) -> str:
-    """The machine type that the *labels* of a node name; empty without one."""
+    """Return the machine type in a node's *labels*, or ""."""
     return next((str(labels[key]) for key in TYPE_LABELS if labels.get(key, "") not in NO_TYPES), "")

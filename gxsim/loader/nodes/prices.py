@@ -1,4 +1,4 @@
-"""What a node costs: as its shape or annotation says, or by the list price of its machine type."""
+"""Node prices, from the node shape, an annotation, or the list price of the machine type."""
 
 import re
 from collections.abc import Iterable, Sequence
@@ -10,13 +10,13 @@ from gxsim.loader.nodes.machine_types import machine_type_of, machine_types
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.node import Node
 
-PRICE = "gxsim/price"  # the annotation of a Node with its price for an hour, such as "0.38" or "0.38 EUR"
-HOURS_PER_MONTH = 730  # a twelfth of a year, as the price calculators of AWS, Azure and Google Cloud count
+PRICE = "gxsim/price"  # Node annotation with an hourly price, such as "0.38" or "0.38 EUR"
+HOURS_PER_MONTH = 730  # a twelfth of a year, as in the AWS, Azure and Google Cloud price calculators
 _WRITTEN = re.compile(r"(\d+(?:\.\d*)?|\.\d+)\s*([A-Za-z]{3})?")
 
 
 class Price(NamedTuple):
-    """So much for an hour; *currency* is empty where none is given, *listed* is the date of a list price."""
+    """An hourly price. ``currency`` is "" if not given. ``listed`` is the date of a list price."""
 
     per_hour: float
     currency: str = ""
@@ -24,24 +24,25 @@ class Price(NamedTuple):
 
 
 def read_price(text: str) -> Price:
-    """The price in ``0.38`` or ``0.38 EUR``; raises ValueError."""
+    """Parse ``0.38`` or ``0.38 EUR``. Raises ValueError."""
     if not (match := _WRITTEN.fullmatch(text.strip())):
         raise ValueError(f"expected an hourly price such as 0.38 or 0.38 EUR, got {text!r}")
     return Price(float(match[1]), (match[2] or "").upper())
 
 
 def price_of(node: Node) -> Price | None:
-    """The price of *node*; None where it is unknown. Raises ValueError for an annotation that is no price."""
+    """Return the hourly price of *node*, or None if unknown. Raises ValueError for an invalid annotation."""
     if PRICE in node.annotations:
         return read_price(node.annotations[PRICE])
-    known = machine_types().get(name.lower()) if (name := machine_type_of(node.labels)) else None
-    return (
-        Price(float(known.price_per_hour), known.currency, known.price_date) if known and known.price_per_hour else None
-    )
+    name = machine_type_of(node.labels)
+    machine = machine_types().get(name.lower()) if name else None
+    if not machine or not machine.price_per_hour:
+        return None
+    return Price(float(machine.price_per_hour), machine.currency, machine.price_date)
 
 
 def checked_price(node: Node) -> Price | None:
-    """As ``price_of``; raises ScenarioError with the place of the node."""
+    """Return the price like ``node_price``, but raise ScenarioError with the node's location."""
     try:
         return price_of(node)
     except ValueError as error:
@@ -49,7 +50,10 @@ def checked_price(node: Node) -> Price | None:
 
 
 def in_one_currency(nodes: Sequence[Node]) -> tuple[list[Node], list[Note]]:
-    """*nodes*, whose prices without a currency have that of all others, and the note on that. Raises ScenarioError."""
+    """Give prices without a currency the one that all others share. Return the nodes and a note on that.
+
+    Raises ScenarioError for an invalid price.
+    """
     prices = [*map(checked_price, nodes)]
     currencies = sorted({price.currency for price in prices if price})
     if len(currencies) != 2 or currencies[0]:
@@ -65,7 +69,7 @@ def in_one_currency(nodes: Sequence[Node]) -> tuple[list[Node], list[Note]]:
 
 
 def per_month(prices: Iterable[Price | None]) -> float | None:
-    """What *prices* come to; None where one is unknown, or they are in several currencies."""
+    """Return the monthly total of hourly *prices*, or None if one is unknown or the currencies differ."""
     prices = [*prices]
     known = [price for price in prices if price]
     if len(known) < len(prices) or len({price.currency for price in known}) > 1:
@@ -74,5 +78,8 @@ def per_month(prices: Iterable[Price | None]) -> float | None:
 
 
 def money(amount: float | None, currency: str) -> str:
-    """``280 USD``, ``8.50`` or ``unknown``."""
-    return "unknown" if amount is None else f"{amount:,.{0 if amount >= 100 else 2}f} {currency}".rstrip()
+    """Format an amount as ``280 USD``, ``8.50`` or ``unknown``."""
+    if amount is None:
+        return "unknown"
+    decimals = 0 if amount >= 100 else 2
+    return f"{amount:,.{decimals}f} {currency}".rstrip()

@@ -1,4 +1,7 @@
-"""Further nodes by their machine type, ``m6i.xlarge,count=2``: like those of the cluster, else as the table says."""
+"""Resolve node shapes that name a machine type, such as ``m6i.xlarge,count=2``.
+
+New nodes are clones of workers of that type if the cluster has any. Otherwise they come from the machine type table.
+"""
 
 import re
 from collections import Counter
@@ -19,9 +22,9 @@ from gxsim.util.units import human_bytes, human_cpu, listed
 
 
 class Present(NamedTuple):
-    """A node that is there already; one that is not *plain* has a taint or a cordon, or is not Ready.
+    """A node that already exists. ``is_plain`` means Ready, untainted and not cordoned.
 
-    One that *is_shaped* was made from a shape, and tells nothing of the cluster's node pools.
+    ``is_shaped`` means that it was built from a shape, so it says nothing about the cluster's node pools.
     """
 
     name: str
@@ -43,42 +46,51 @@ class Present(NamedTuple):
 
 
 def without_types(shape: Argument, nodes: Sequence[Present]) -> list[str]:
-    """The shapes that *shape* means beside *nodes*: itself, unless it names a machine type or only a node.
+    """Expand a *shape* that names a machine type or a node into per-zone shapes. Return any other shape as is.
 
-    New nodes go to the zones with the fewest nodes, as a node pool over several zones grows. Raises ScenarioError.
+    New nodes go to the zones with the fewest *nodes*, as in a multi-zone node pool. Raises ScenarioError.
     """
     fields = dict(written_fields(shape.value))
     count = fields.pop("count", "1")
-    if TYPE not in fields or not count.isdecimal() or not 0 < int(count) <= MOST_NODES:  # refused where it is read
+    # rejected when the shape is parsed
+    if TYPE not in fields or not count.isdecimal() or not 0 < int(count) <= MOST_NODES:
         return [shape.value]
     name = fields[TYPE]
     if any(node.name == name.removeprefix("node/") for node in nodes) and len(fields) == 1:
         return [f"like={name},count={count}"]
-    alike = [node for node in nodes if machine_type_of(node.labels).lower() == name.lower() and not node.is_shaped]
-    known = machine_types().get(name.lower())
-    if not (alike or known):
-        names = [*(machine_type_of(node.labels) for node in nodes), *(one.type for one in machine_types().values())]
+    same_type = [node for node in nodes if machine_type_of(node.labels).lower() == name.lower() and not node.is_shaped]
+    table_entry = machine_types().get(name.lower())
+    if not (same_type or table_entry):
+        names = [
+            *(machine_type_of(node.labels) for node in nodes),
+            *(machine.type for machine in machine_types().values()),
+        ]
         nearest = nearest_name(name, [*filter(None, names), *(node.name for node in nodes)])
         hint = f"did you mean {nearest!r}?" if nearest else "specify its resources, such as cpu=8,memory=32Gi"
         raise ScenarioError(shape, f"{name!r} is not a node or a known machine type; {hint}")
-    workers = [node for node in alike if node.labels.keys().isdisjoint(ROLES)]
-    models = [node for node in workers if node.is_plain] or workers or ([] if known else alike)
-    models = [node for node in models if fields.get("zone") in (None, node.labels.get(ZONE))]
-    if models and fields.keys() <= {TYPE, "zone"}:
-        by_zone = {node.labels.get(ZONE, ""): node.name for node in sorted(models, key=lambda n: n.name, reverse=True)}
-        return [f"like={by_zone[zone]},count={more}" for zone, more in _spread(by_zone, nodes, int(count)).items()]
+    workers = [node for node in same_type if node.labels.keys().isdisjoint(ROLES)]
+    originals = [node for node in workers if node.is_plain] or workers or ([] if table_entry else same_type)
+    originals = [node for node in originals if fields.get("zone") in (None, node.labels.get(ZONE))]
+    if originals and fields.keys() <= {TYPE, "zone"}:
+        by_zone = {
+            node.labels.get(ZONE, ""): node.name for node in sorted(originals, key=lambda n: n.name, reverse=True)
+        }
+        return [
+            f"like={by_zone[zone]},count={zone_count}"
+            for zone, zone_count in _spread(by_zone, nodes, int(count)).items()
+        ]
     zones = {node.labels[ZONE] for node in nodes if ZONE in node.labels}
     if not zones or not fields.keys().isdisjoint(("zone", "name")):
         return [shape.value]
     others = ",".join(f"{field}={value}" for field, value in fields.items())
     return [
-        f"{others},zone={zone},name={re.sub('[^a-z0-9]+', '-', f'{name}-{zone}'.lower())},count={more}"
-        for zone, more in _spread(zones, nodes, int(count)).items()
+        f"{others},zone={zone},name={re.sub('[^a-z0-9]+', '-', f'{name}-{zone}'.lower())},count={zone_count}"
+        for zone, zone_count in _spread(zones, nodes, int(count)).items()
     ]
 
 
 def _spread(zones: Iterable[str], nodes: Sequence[Present], count: int) -> Counter[str]:
-    """How many of *count* new nodes go to each of *zones*."""
+    """Assign *count* new nodes to *zones*, always to the zone with the fewest nodes. Return the count per zone."""
     have, added, names = Counter(node.labels.get(ZONE, "") for node in nodes), Counter[str](), sorted(zones)
     for _ in range(count):
         added[min(names, key=lambda zone: have[zone] + added[zone])] += 1
@@ -86,7 +98,7 @@ def _spread(zones: Iterable[str], nodes: Sequence[Present], count: int) -> Count
 
 
 def notes_on_zones(nodes: Sequence[Node]) -> Iterator[Note]:
-    """That those of *nodes* which are made from a shape have no zone, where others have one."""
+    """Yield a note if nodes built from a shape have no zone although other nodes do."""
     without = [node.name for node in nodes if node.source == SOURCE and ZONE not in node.labels]
     if without and any(ZONE in node.labels for node in nodes):
         reason = "have no zone, so they cannot run pods with zonal constraints or volumes; set zone= in the node shape"
@@ -94,14 +106,15 @@ def notes_on_zones(nodes: Sequence[Node]) -> Iterator[Note]:
 
 
 def notes_on_types(nodes: Iterable[Node]) -> Iterator[Note]:
-    """What is assumed of those of *nodes* that are made from the table of machine types; one note for each type."""
-    made = {machine_type_of(node.labels): node for node in nodes if node.source == SOURCE}
-    for known, node in ((machine_types().get(name.lower()), node) for name, node in made.items()):
-        if known:
+    """Yield one note per machine type with the resources assumed for the nodes built from the table."""
+    by_type = {machine_type_of(node.labels): node for node in nodes if node.source == SOURCE}
+    for machine, node in ((machine_types().get(name.lower()), node) for name, node in by_type.items()):
+        if machine:
             cpu, memory = human_cpu(node.allocatable["cpu"]), human_bytes(node.allocatable["memory"])
             reason = (
-                f"{cpu} CPU, {memory} and {node.allocatable['pods']} pods ({PLATFORMS[known.provider]} defaults "
+                f"{cpu} CPU, {memory} and {node.allocatable['pods']} pods ({PLATFORMS[machine.provider]} defaults "
                 "unless overridden), without taints or node pool labels"
             )
-            reason += "; placed in the zones with the fewest nodes unless zone= is set" * (ZONE in node.labels)
-            yield Note(category=ASSUMED, subject=f"new nodes {known.type}", reason=reason)
+            if ZONE in node.labels:
+                reason += "; placed in the zones with the fewest nodes unless zone= is set"
+            yield Note(category=ASSUMED, subject=f"new nodes {machine.type}", reason=reason)

@@ -1,6 +1,6 @@
-"""ClusterNetworkPolicies, and the AdminNetworkPolicies and BaselineAdminNetworkPolicies before them, into nouns.
+"""Convert ClusterNetworkPolicies and their predecessors, AdminNetworkPolicies and BaselineAdminNetworkPolicies.
 
-Fields and bounds are those of apis/v1alpha1 and apis/v1alpha2 in kubernetes-sigs/network-policy-api.
+Fields and bounds follow apis/v1alpha1 and apis/v1alpha2 in kubernetes-sigs/network-policy-api.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -35,7 +35,7 @@ Protocol = Literal["TCP", "UDP", "SCTP"]
 
 
 class _Fields(Struct, rename="camel", kw_only=True):
-    """A struct of these APIs."""
+    """Base class of these APIs' structs."""
 
 
 class _Expression(_Fields):
@@ -156,15 +156,19 @@ _SPECS: dict[str, type[_Spec | _BaselineSpec]] = {
 
 
 def cluster_network_policy(obj: Mapping[str, Any], source: str = "") -> NetworkPolicy:
-    """A policy of one of the three kinds; raises Misfit for what an API server refuses."""
+    """Convert a policy of any of the three kinds. Raises InvalidFieldError if the API server would reject it."""
     if not (obj.get("metadata") or {}).get("name"):
         raise Misfit(("metadata",), "missing field 'name'")
     spec: _Spec | _BaselineSpec = exactly_typed(_SPECS[obj["kind"]], obj.get("spec") or {}, ("spec",))
     _check_one_field(spec.subject, ("spec", "subject"))
+    if isinstance(spec, _Spec):
+        tier: str = spec.tier
+    else:
+        tier = ADMIN if isinstance(spec, _AdminSpec) else BASELINE
     return NetworkPolicy(
         kind=obj["kind"],
         name=obj["metadata"]["name"],
-        tier=spec.tier if isinstance(spec, _Spec) else ADMIN if isinstance(spec, _AdminSpec) else BASELINE,
+        tier=tier,
         priority=spec.priority if isinstance(spec, _Spec | _AdminSpec) else 0,
         subject=_selection(spec.subject, ("spec", "subject")),
         ingress=_rules(spec.ingress or (), INGRESS, "from"),
@@ -174,7 +178,8 @@ def cluster_network_policy(obj: Mapping[str, Any], source: str = "") -> NetworkP
 
 
 def _rules(rules: Sequence[_AnyRule], side: str, peers: str) -> tuple[PolicyRule, ...] | None:
-    read = (
+    """Convert the ingress or egress *rules*, or return None if there are none. *peers* is ``from`` or ``to``."""
+    converted = (
         PolicyRule(
             path=f"{side}[{number}]",
             name=rule.name or "",
@@ -184,7 +189,7 @@ def _rules(rules: Sequence[_AnyRule], side: str, peers: str) -> tuple[PolicyRule
         )
         for number, rule in enumerate(rules)
     )
-    return tuple(read) or None
+    return tuple(converted) or None
 
 
 def _peers(peers: Sequence[_Subject], path: Path) -> Peers:
@@ -227,8 +232,8 @@ def _selector(selector: _Selector | None, path: Path) -> LabelSelector:
 
 def _ports(rule: _AnyRule, path: Path) -> Iterator[PolicyPort]:
     if isinstance(rule, _Rule):
-        return (_of_protocol(one, (*path, "protocols", n)) for n, one in enumerate(rule.protocols or ()))
-    return (_earlier_port(one, (*path, "ports", n)) for n, one in enumerate(rule.ports or ()))
+        return (_of_protocol(protocol, (*path, "protocols", n)) for n, protocol in enumerate(rule.protocols or ()))
+    return (_earlier_port(port, (*path, "ports", n)) for n, port in enumerate(rule.ports or ()))
 
 
 def _of_protocol(protocol: _Protocol, path: Path) -> PolicyPort:
@@ -260,7 +265,7 @@ def _of_range(protocol: str, ports: _Range, path: Path) -> PolicyPort:
 
 
 def _check_one_field(value: _Fields, path: Path) -> None:
-    """Raise Misfit unless exactly one field of *value* is set."""
+    """Raise InvalidFieldError unless exactly one field of *value* is set."""
     fields = to_builtins(value)
     if sum(given not in (None, "") for given in fields.values()) != 1:
         raise Misfit(path, f"expected exactly one of {', '.join(fields)}")

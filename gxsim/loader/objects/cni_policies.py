@@ -1,4 +1,4 @@
-"""Policies of Cilium, Calico and other network plugins: which pods and directions they may be about, and no more."""
+"""Approximate the policies of Cilium, Calico and other CNI plugins by the pods and directions that they may affect."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -23,7 +23,7 @@ from gxsim.model.k8s.selectors import LabelSelector, Requirement
 Object = Mapping[str, Any]
 
 _CALICO = {"NetworkPolicy": True, "GlobalNetworkPolicy": False}
-# By API group, the kinds and whether each has a namespace. Those of EKS: config/crd/bases in
+# Kinds by API group, and whether each is namespaced. For EKS, see config/crd/bases in
 # aws/amazon-network-policy-controller-k8s.
 KINDS = {
     "cilium.io": {"CiliumNetworkPolicy": True, "CiliumClusterwideNetworkPolicy": False},
@@ -33,22 +33,25 @@ KINDS = {
     "networking.k8s.aws": {"ApplicationNetworkPolicy": True, "ClusterNetworkPolicy": False},
     "networking.gke.io": {"FQDNNetworkPolicy": True},
 }
-# Its rules under ingress and egress only allow; those that deny have their own lists (docs.cilium.io, Deny Policies).
+# Cilium's ingress and egress rules only allow; deny rules have separate lists (docs.cilium.io, Deny Policies).
 _ONLY_ALLOWS = "cilium.io"
-_SOURCES = ("k8s:", "any:")  # before the key of a label, for Cilium
-_NOT_OF_PODS = re.compile(r":|^io\.(cilium|kubernetes)\.|projectcalico\.org/")  # labels that a plugin adds by itself
-_EQUALS = re.compile(r"""\s*([\w./-]+)\s*==\s*['"]([\w.-]*)['"]\s*""")  # the plainest of Calico's selectors
+_SOURCES = ("k8s:", "any:")  # Cilium's prefixes for label keys
+_NOT_OF_PODS = re.compile(r":|^io\.(cilium|kubernetes)\.|projectcalico\.org/")  # labels that the plugin adds
+_EQUALS = re.compile(r"""\s*([\w./-]+)\s*==\s*['"]([\w.-]*)['"]\s*""")  # Calico's simplest selector
 
 
 def plugin_policy(obj: Object, source: str = "") -> NetworkPolicy:
-    """A policy with one rule for each thing that those of *obj* may do; about all pods where it is not understood."""
+    """Convert a CNI policy to a NetworkPolicy with one rule per direction and action that it may take.
+
+    If the selector is not understood, the policy applies to all pods.
+    """
     group = str(obj["apiVersion"]).rpartition("/")[0]
     namespace = namespace_of(obj) if KINDS[group][obj["kind"]] else ""
     pods, actions = LabelSelector(), {INGRESS: [ACCEPT, DENY], EGRESS: [ACCEPT, DENY]}
     with suppress(AttributeError, TypeError, ValueError):
         specs = [spec for spec in (obj.get("spec"), *(obj.get("specs") or ())) if spec]
         pods = LabelSelector(tuple(_requirements(specs[0]))) if len(specs) == 1 else pods
-        actions = {side: found for side in actions if (found := _actions(specs, side, group)) is not None}
+        actions = {side: side_actions for side in actions if (side_actions := _actions(specs, side, group)) is not None}
     ingress, egress = (
         tuple(PolicyRule(path=side, action=action) for action in actions[side]) if side in actions else None
         for side in (INGRESS, EGRESS)
@@ -66,7 +69,7 @@ def plugin_policy(obj: Object, source: str = "") -> NetworkPolicy:
 
 
 def plain_spec(obj: Object) -> Object:
-    """A spec that says no more than ``plugin_policy`` reads of *obj*."""
+    """Return a spec that holds only what ``parse_cni_policy`` reads from *obj*."""
     policy = plugin_policy(obj)
     expressions = [asdict(requirement) for requirement in policy.subject.pods.requirements]
     sides = {side: rules for side in (INGRESS, EGRESS) if (rules := policy.rules(side)) is not None}
@@ -77,7 +80,7 @@ def plain_spec(obj: Object) -> Object:
 
 
 def _requirements(spec: Object) -> Iterator[Requirement]:
-    """Some of what the pods that *spec* is about have to meet."""
+    """Yield the pod label requirements of *spec* that are understood. The real selector may be narrower."""
     given = selector_of(spec.get("endpointSelector") or spec.get("podSelector")).requirements
     terms = [_EQUALS.fullmatch(term) for term in str(spec.get("selector") or "").split("&&")]
     if all(terms):
@@ -89,10 +92,12 @@ def _requirements(spec: Object) -> Iterator[Requirement]:
 
 
 def _actions(specs: Sequence[Object], side: str, group: str) -> list[str] | None:
-    """What the rules of *specs* may do on this *side*; None where they are not about it."""
+    """Return the actions that *specs* may take on ingress or egress (*side*), or None if they do not cover it."""
     allows, denies = (any(spec.get(name) for spec in specs) for name in (side, f"{side}Deny"))
     if group == _ONLY_ALLOWS:
         return [action for action, does in ((ACCEPT, allows), (DENY, denies)) if does] or None
     default = [] if any(spec.get(EGRESS) for spec in specs) else ["Ingress"]
     is_isolated = any(side.title() in (spec.get("types") or spec.get("policyTypes") or default) for spec in specs)
-    return [ACCEPT, DENY] if allows else [DENY] if is_isolated else None
+    if allows:
+        return [ACCEPT, DENY]
+    return [DENY] if is_isolated else None

@@ -1,4 +1,4 @@
-"""Reads why a running cluster refuses pods from a condition or an Event, which have it as text only."""
+"""Parse a live cluster's admission errors, which conditions and Events record only as text."""
 
 import re
 from dataclasses import replace
@@ -15,10 +15,10 @@ from gxsim.model.k8s.denial import (
     Denial,
 )
 
-CONTROLLER = re.compile(r"Error creating: | failed error: ")  # what controllers write before the API server's words
+CONTROLLER = re.compile(r"Error creating: | failed error: ")  # controllers put this before the API server's message
 FORBIDDEN = re.compile(r'(?P<plural>\S+) "(?P<name>[^"]*)" is forbidden: (?P<problem>.*)', re.DOTALL)
-# CheckRequest in k8s.io/apiserver pkg/admission/plugin/resourcequota/controller.go: the bounds that a request breaks,
-# or what a pod has to specify
+# CheckRequest in k8s.io/apiserver pkg/admission/plugin/resourcequota/controller.go: the limits that a request exceeds,
+# or the resources that a pod must specify.
 EXCEEDED = re.compile(r"exceeded quota: (?P<quota>[^,\s]+)(?:, requested: (?P<resources>\S+),)?")
 UNSTATED = re.compile(r"failed quota: (?P<quota>[^:]+): must specify (?P<resources>.+)")
 LIMITED = re.compile(r"usage per | max limit to request ratio per ")  # plugin/pkg/admission/limitranger/admission.go
@@ -33,7 +33,7 @@ POD_FIELDS = {
 
 
 def denial_of(message: str) -> Denial:
-    """The decision that *message* of a condition or an Event tells of."""
+    """Parse the *message* of a condition or Event into a Denial."""
     denial = _parse_rule(CONTROLLER.split(message, maxsplit=1)[-1])
     pod_field = next((field for word, field in POD_FIELDS.items() if word in denial.problem), "")
     missing = NO_PRIORITY_CLASS.search(denial.problem)

@@ -1,4 +1,4 @@
-"""Which pods a Service without a selector has: what writes its Endpoints or EndpointSlices says so."""
+"""Find the pods of selectorless Services from their Endpoints and EndpointSlices."""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -10,8 +10,8 @@ from gxsim.kube.decode.structs import fields_of
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import Pod
 
-KINDS = {"Endpoints": "", "EndpointSlice": "discovery.k8s.io"}  # with their groups
-API_SERVERS = ("default", "kubernetes")  # the Service whose endpoints are the API servers; every cluster has it
+KINDS = {"Endpoints": "", "EndpointSlice": "discovery.k8s.io"}  # kind -> API group
+API_SERVERS = ("default", "kubernetes")  # the Service whose endpoints are the API servers
 SERVICE_NAME, MANAGED_BY = "kubernetes.io/service-name", "endpointslice.kubernetes.io/managed-by"
 MIRRORING = "endpointslicemirroring-controller.k8s.io"
 SKIP_MIRROR, LEADER = "endpointslice.kubernetes.io/skip-mirror", "control-plane.alpha.kubernetes.io/leader"
@@ -19,7 +19,7 @@ SKIP_MIRROR, LEADER = "endpointslice.kubernetes.io/skip-mirror", "control-plane.
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """One ready endpoint: its IP addresses, and the kind and ``namespace/name`` of what it is said to be, if any."""
+    """One ready endpoint: its IP addresses and, if it has a targetRef, the target's kind and ``namespace/name``."""
 
     ips: tuple[str, ...]
     kind: str = ""
@@ -28,7 +28,10 @@ class Address:
 
 @dataclass(frozen=True, slots=True)
 class WrittenEndpoints:
-    """The ready endpoints of one Endpoints object or EndpointSlice; *copied* from Endpoints, *returned* by a server."""
+    """The ready endpoints of one Endpoints object or EndpointSlice.
+
+    ``mirrored`` marks a slice that was mirrored from Endpoints. ``is_live`` means that an API server returned it.
+    """
 
     service: tuple[str, str]
     addresses: tuple[Address, ...]
@@ -37,10 +40,10 @@ class WrittenEndpoints:
 
 
 def written_endpoints(obj: Mapping[str, Any]) -> WrittenEndpoints | None:
-    """What an Endpoints object or EndpointSlice says; None for any other and for what no proxy reads.
+    """Convert an Endpoints object or EndpointSlice. Return None for other kinds and for objects that proxies ignore.
 
-    Endpoints count as they are copied to EndpointSlices (shouldMirror in kubernetes pkg/controller/
-    endpointslicemirroring/endpointslicemirroring_controller.go).
+    Endpoints count only if they would be mirrored to EndpointSlices (shouldMirror in kubernetes
+    pkg/controller/endpointslicemirroring/endpointslicemirroring_controller.go).
     """
     group = str(obj.get("apiVersion")).rpartition("/")[0]
     if KINDS.get(obj["kind"]) != group:
@@ -63,7 +66,7 @@ def written_endpoints(obj: Mapping[str, Any]) -> WrittenEndpoints | None:
             endpoint for endpoint in endpoints if endpoint.conditions is None or endpoint.conditions.ready is not False
         ]
         addresses = [_address(tuple(endpoint.addresses or ()), endpoint.target_ref, namespace) for endpoint in ready]
-        name = str(labels.get(SERVICE_NAME, ""))  # of an export that was damaged, it may be anything
+        name = str(labels.get(SERVICE_NAME, ""))  # may have any type in a corrupt export
     copied = labels.get(MANAGED_BY) == MIRRORING
     return WrittenEndpoints((namespace, name), tuple(addresses), copied, returned=bool(metadata.uid))
 
@@ -75,19 +78,19 @@ def _address(ips: tuple[str, ...], target: kubernetes.TargetReference | None, na
 
 
 def with_endpoints(
-    services: Iterable[Service], written: Sequence[WrittenEndpoints], pods: Sequence[Pod]
+    services: Iterable[Service], records: Sequence[WrittenEndpoints], pods: Sequence[Pod]
 ) -> Iterator[Service]:
-    """*services*, those without a selector with the pods and other addresses that *written* gives them.
+    """Yield *services*, with the pods and external addresses from *records* set on those without a selector.
 
-    Where a server returned the endpoints of a namespace, a Service that has none there has no endpoint. A selector
-    counts more than anything written: its controller replaces it (syncService in kubernetes pkg/controller/
-    endpointslice/endpointslice_controller.go).
+    If a namespace's endpoints were exported, a Service without a record there has no endpoints. A selector overrides
+    any record, because its controller rewrites them (syncService in kubernetes
+    pkg/controller/endpointslice/endpointslice_controller.go).
     """
     by_service = defaultdict[tuple[str, str], list[WrittenEndpoints]](list)
-    for endpoints in written:
+    for endpoints in records:
         by_service[endpoints.service].append(endpoints)
-    complete = {endpoints.service[0] for endpoints in written if endpoints.returned}
-    everywhere = any(endpoints.returned and endpoints.service == API_SERVERS for endpoints in written)
+    complete = {endpoints.service[0] for endpoints in records if endpoints.returned}
+    everywhere = any(endpoints.returned and endpoints.service == API_SERVERS for endpoints in records)
     by_ip: Mapping[str, str] | None = None
     for service in services:
         key = (service.namespace, service.name)
@@ -102,34 +105,34 @@ def with_endpoints(
             yield replace(service, endpoints=()) if everywhere or service.namespace in complete else service
 
 
-def api_server_addresses(written: Iterable[WrittenEndpoints]) -> tuple[str, ...]:
-    """Where the API servers listen, as each of them *written* its own address."""
-    servers = (endpoints for endpoints in written if endpoints.service == API_SERVERS)
+def api_server_addresses(records: Iterable[WrittenEndpoints]) -> tuple[str, ...]:
+    """Return the IP addresses that the API servers publish as endpoints of ``default/kubernetes``."""
+    servers = (endpoints for endpoints in records if endpoints.service == API_SERVERS)
     addresses = (address for endpoints in servers for address in endpoints.addresses)
     return tuple(dict.fromkeys(ip for address in addresses for ip in address.ips))
 
 
-def _with_addresses(service: Service, written: Collection[WrittenEndpoints], by_ip: Mapping[str, str]) -> Service:
-    """*service* with its endpoints; of a copy and its original, the original holds."""
-    if any(not endpoints.copied for endpoints in written):
-        written = [endpoints for endpoints in written if not endpoints.copied]
+def _with_addresses(service: Service, records: Collection[WrittenEndpoints], by_ip: Mapping[str, str]) -> Service:
+    """Return *service* with its endpoint pods and external addresses. Originals override mirrored slices."""
+    if any(not endpoints.copied for endpoints in records):
+        records = [endpoints for endpoints in records if not endpoints.copied]
     names, outside = dict[str, None](), dict[str, None]()
-    for address in (address for endpoints in written for address in endpoints.addresses):
+    for address in (address for endpoints in records for address in endpoints.addresses):
         if address.kind == "Pod":
             names[address.key] = None
         elif not address.kind:
-            known = next((by_ip[ip] for ip in address.ips if ip in by_ip), None)
-            if known is not None:
-                names[known] = None
+            pod_key = next((by_ip[ip] for ip in address.ips if ip in by_ip), None)
+            if pod_key is not None:
+                names[pod_key] = None
             elif address.ips:
                 outside[address.ips[0]] = None
     return replace(service, endpoints=tuple(names), outside_endpoints=tuple(outside))
 
 
 def _pods_by_ip(pods: Sequence[Pod]) -> dict[str, str]:
-    """``namespace/name`` of the pod that has an address.
+    """Map each IP address to the ``namespace/name`` of its pod.
 
-    Pods on a host network share that of their node; a static one stands for it, as it never runs elsewhere.
+    Host-network pods share the node's address. A static pod wins then, because it never moves.
     """
     by_ip = dict[str, str]()
     for pod in sorted(pods, key=lambda pod: pod.static):

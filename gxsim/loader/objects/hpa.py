@@ -1,4 +1,4 @@
-"""HorizontalPodAutoscalers as they are read, and the replicas that they leave to workloads which manifests change."""
+"""Read HorizontalPodAutoscalers (HPAs), and apply their bounds to the workloads that manifests change."""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -31,15 +31,15 @@ from gxsim.model.k8s.hpa import (
 from gxsim.util.units import parse_quantity
 
 KIND = "HorizontalPodAutoscaler"
-CPU_TARGET = "targetCPUUtilizationPercentage"  # the one metric that autoscaling/v1 has a field for
-# Where that version keeps the rest: MetricSpecsAnnotation, BehaviorSpecsAnnotation in pkg/apis/autoscaling.
+CPU_TARGET = "targetCPUUtilizationPercentage"  # the only metric with a field in autoscaling/v1
+# autoscaling/v1 keeps the rest here: MetricSpecsAnnotation and BehaviorSpecsAnnotation in pkg/apis/autoscaling.
 V1_ANNOTATIONS = ("autoscaling.alpha.kubernetes.io/metrics", "autoscaling.alpha.kubernetes.io/behavior")
 
 
 def with_autoscaled_replicas(cluster: Cluster) -> tuple[Cluster, list[Note]]:
-    """*cluster* with the replicas that its autoscalers set once all manifests are applied.
+    """Return *cluster* with the replicas that its HPAs set after the manifests are applied, and a note per change.
 
-    What no manifest changes is as the snapshot has it.
+    A workload keeps the snapshot's replicas if no manifest changes it or its HPA.
     """
     autoscalers = {autoscaler.target: autoscaler for autoscaler in cluster.autoscalers}
     workloads, notes = [], []
@@ -63,7 +63,7 @@ def _live_replicas(workload: Workload) -> int:
 
 
 def _scaled(workload: Workload, replicas: int) -> Workload:
-    """*workload* with other *replicas*; unless that is what the snapshot has, beside the live one."""
+    """Return *workload* with *replicas*. ``live`` is the snapshot's version, or None if that is now identical."""
     live = workload.live or (workload if workload.uid else None)
     same = live is not None and live.template is workload.template and live.replicas == replicas
     return replace(workload, replicas=replicas, live=None if same else live)
@@ -83,25 +83,28 @@ def refusal(obj: dict[str, Any]) -> Violation | None:
 
 
 def autoscalers_of(documents: Sequence[Document]) -> Iterator[Autoscaler]:
-    """Each HorizontalPodAutoscaler as its last manifest leaves it; *documents* are in the order of being applied."""
+    """Yield each HPA after merging all of its *documents*, which must be in the order of application."""
     specs: dict[tuple[str, str], tuple[dict[str, Any], Document]] = {}
     for document in documents:
         value = document.value
         if document.kind != KIND or refusal(value):
             continue
         key = namespace_of(value), str((value.get("metadata") or {}).get("name"))
-        before = specs[key][0] if key in specs else {"metrics": None} if is_returned(value) else {}
+        if key in specs:
+            before = specs[key][0]
+        else:
+            before = {"metrics": None} if is_returned(value) else {}
         specs[key] = {**before, **_current_spec(value)}, document
     for (namespace, name), (spec, document) in specs.items():
-        target, most = spec.get("scaleTargetRef") or {}, spec.get("maxReplicas")
-        if isinstance(most, int):
-            least = spec.get("minReplicas")
+        target, max_replicas = spec.get("scaleTargetRef") or {}, spec.get("maxReplicas")
+        if isinstance(max_replicas, int):
+            min_replicas = spec.get("minReplicas")
             metrics, behavior = _metrics_and_behavior(spec)
             yield Autoscaler(
                 name=name,
                 target=(str(target.get("kind")), namespace, str(target.get("name"))),
-                least=DEFAULTS["HorizontalPodAutoscalerSpec"]["minReplicas"] if least is None else least,
-                most=most,
+                least=DEFAULTS["HorizontalPodAutoscalerSpec"]["minReplicas"] if min_replicas is None else min_replicas,
+                most=max_replicas,
                 applied=not is_returned(document.value),
                 metrics=metrics,
                 behavior=behavior,
@@ -111,9 +114,9 @@ def autoscalers_of(documents: Sequence[Document]) -> Iterator[Autoscaler]:
 
 
 def _current_spec(obj: dict[str, Any]) -> dict[str, Any]:
-    """The spec of *obj* as autoscaling/v2 writes it; its ``metrics`` are None where *obj* has some that are not read.
+    """Convert the spec to autoscaling/v2. ``metrics`` is None if they are in v1 annotations, which are not read.
 
-    An API server returns none without metrics: an anonymised snapshot of an earlier release has left them out.
+    Empty metrics are omitted. An API server always returns some, so an older anonymised snapshot has dropped them.
     """
     spec = dict((in_current_version(obj) if obj.get("apiVersion") else obj).get("spec") or {})
     if not spec.get("metrics"):
@@ -127,7 +130,7 @@ def _current_spec(obj: dict[str, Any]) -> dict[str, Any]:
 
 
 def _metrics_and_behavior(spec: dict[str, Any]) -> tuple[tuple[Metric, ...], Behavior | None]:
-    """Those of *spec* with their defaults; no metric where they are not shown, or an API server would refuse them."""
+    """Return the defaulted metrics and behavior of *spec*, or ((), None) if they are unknown or invalid."""
     if spec.get("metrics", ()) is None:
         return (), None
     obj = default_fields({"apiVersion": "autoscaling/v2", "kind": KIND, "spec": spec})

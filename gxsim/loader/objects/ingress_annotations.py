@@ -1,4 +1,4 @@
-"""The annotations of Ingresses that can change which requests fail."""
+"""Select the Ingress annotations that can affect which requests fail."""
 
 from collections.abc import Mapping
 from fnmatch import fnmatchcase
@@ -12,14 +12,14 @@ DOMAINS = frozenset(
     haproxy-ingress.github.io konghq.com projectcontour.io ingress.cilium.io alb.ingress.kubernetes.io
     appgw.ingress.kubernetes.io""".split()
 )
-# Those of ingress-nginx that paths follow (docs/user-guide/nginx-configuration/annotations.md there).
+# The ingress-nginx annotations that request paths simulate (docs/user-guide/nginx-configuration/annotations.md).
 RPS, RPM, BURST_MULTIPLIER = "limit-rps", "limit-rpm", "limit-burst-multiplier"
 NEXT_UPSTREAM, TRIES, TRY_FOR = "proxy-next-upstream", "proxy-next-upstream-tries", "proxy-next-upstream-timeout"
 READ_TIMEOUT, CONNECT_TIMEOUT, SERVICE_UPSTREAM = "proxy-read-timeout", "proxy-connect-timeout", "service-upstream"
 CANARY = "canary"
 NAMES = (RPS, RPM, BURST_MULTIPLIER, NEXT_UPSTREAM, TRIES, TRY_FOR, READ_TIMEOUT, CONNECT_TIMEOUT, SERVICE_UPSTREAM)
 WITH_VALUE = frozenset(f"{NGINX}/{name}" for name in (*NAMES, CANARY))
-# With these a controller may ask another server before it passes a request on: of ingress-nginx and Traefik.
+# These make ingress-nginx or Traefik call another server before forwarding a request.
 AUTH_URL = "auth-url"
 CALLING_OTHERS = (AUTH_URL, "router.middlewares")
 # The arguments of proxy_next_upstream (ngx_http_proxy_module).
@@ -27,7 +27,7 @@ CONDITIONS = frozenset(
     "error timeout invalid_header non_idempotent off".split()
     + [f"http_{status}" for status in (403, 404, 429, 500, 502, 503, 504)]
 )
-# Chosen: names that concern the contents of a request, TLS, logs, or what a controller reports. Any other one counts.
+# Heuristic: annotations about request content, TLS, logging or status. Any other annotation is relevant.
 _HARMLESS = """*cors* *rewrite* use-regex app-root strip-path preserve-* *ssl-redirect ssl-ciphers ssl-p[or]*
     from-to-www-redirect redirect-to-https https-redirect-* hsts* *body-size *buffer* proxy-cookie-* proxy-redirect-*
     x-forwarded-prefix upstream-vhost server-alias *-log enable-open* auth-type auth-realm auth-secret* auth-tls-*
@@ -36,7 +36,7 @@ _HARMLESS = """*cors* *rewrite* use-regex app-root strip-path preserve-* *ssl-re
 
 
 def deciding(annotations: Mapping[str, Any]) -> dict[str, str]:
-    """Those of *annotations* that an ingress controller reads and that can change which requests fail."""
+    """Return the ingress controller annotations that can affect which requests fail."""
     return {key: str(value) for key, value in annotations.items() if _decides(str(key)) and value != "false"}
 
 
@@ -46,7 +46,7 @@ def _decides(key: str) -> bool:
 
 
 def with_read_annotations(obj: dict[str, Any]) -> dict[str, Any]:
-    """*obj* as a snapshot has it: an Ingress without other annotations, as snippets and headers may hold passwords."""
+    """Drop the unused annotations of an Ingress for a snapshot, because snippets and headers may hold passwords."""
     annotations = obj["metadata"].get("annotations")
     if obj["kind"] != "Ingress" or not isinstance(annotations, dict):
         return obj
@@ -54,6 +54,6 @@ def with_read_annotations(obj: dict[str, Any]) -> dict[str, Any]:
 
 
 def read_annotations(annotations: Mapping[str, Any]) -> dict[str, str]:
-    """What gxsim reads of the *annotations* of an Ingress: of those that it does not follow, only the name."""
+    """Return the Ingress annotations that gxsim uses. Relevant ones that it does not simulate get an empty value."""
     kept = {key: value if key in WITH_VALUE else "" for key, value in deciding(annotations).items()}
     return kept | {key: value for key, value in annotations.items() if key == CLASS_ANNOTATION}

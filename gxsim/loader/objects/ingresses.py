@@ -1,4 +1,4 @@
-"""The Services to which Ingresses and HTTPRoutes send requests."""
+"""Find the Services that Ingresses and HTTPRoutes route to."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
@@ -13,18 +13,18 @@ from gxsim.loader.objects.precedence import identity_of
 from gxsim.model.k8s.cluster import Cluster
 
 INGRESS, HTTP_ROUTE = "Ingress", "HTTPRoute"
-F5_CONTROLLER = "nginx.org/ingress-controller"  # of NGINX Ingress Controller, which is not ingress-nginx
+F5_CONTROLLER = "nginx.org/ingress-controller"  # F5's NGINX Ingress Controller, not ingress-nginx
 DEFAULT_CLASS = "ingressclass.kubernetes.io/is-default-class"
-ACTION_PORT = "use-annotation"  # by it the AWS Load Balancer Controller names an action in place of a Service
+ACTION_PORT = "use-annotation"  # the AWS Load Balancer Controller's marker for an action instead of a Service
 Object = Mapping[str, Any]
 
 
 class Backend(NamedTuple):
-    """A *service* to which the object of *kind* and *name* routes; both are written ``namespace/name``.
+    """A ``service`` that the route ``kind`` and ``name`` sends requests to. Both names are ``namespace/name``.
 
-    *parent* is the class of an Ingress or the Gateway of an HTTPRoute, *controller* that of the IngressClass; each is
-    empty where the input does not say. *annotations* are those that can change which requests fail. *port* is the
-    number or name of the port of the Service, 0 where none is given.
+    ``parent`` is the IngressClass or Gateway, and ``controller`` the IngressClass's controller. Both are "" if unknown.
+    ``annotations`` are those that can affect which requests fail. ``port`` is the Service port's number or name, or 0
+    if not given.
     """
 
     service: str
@@ -37,7 +37,7 @@ class Backend(NamedTuple):
 
 
 def backends_of(documents: Iterable[Document]) -> list[Backend]:
-    """The backends of the Ingresses and HTTPRoutes among *documents*; of two versions of an object the later holds."""
+    """Return the backends of the Ingresses and HTTPRoutes in *documents*. The last version of an object wins."""
     objects = {
         key: in_current_version(document.value)
         for document in documents
@@ -51,25 +51,32 @@ def backends_of(documents: Iterable[Document]) -> list[Backend]:
 
 
 def with_routed_ports(cluster: Cluster, documents: Iterable[Document]) -> Cluster:
-    """*cluster* whose Services with several ports know those that the routes among *documents* call."""
-    several = {service.key for service in cluster.services if len(service.ports) > 1}
+    """Return *cluster* with ``called_ports`` set on each multi-port Service that a route in *documents* targets."""
+    multi_port = {service.key for service in cluster.services if len(service.ports) > 1}
     ports = defaultdict[str, tuple[int | str, ...]](tuple)
-    for backend in backends_of(documents) if several else ():
-        if backend.port and backend.service in several:
+    for backend in backends_of(documents) if multi_port else ():
+        if backend.port and backend.service in multi_port:
             ports[backend.service] += (backend.port,)
     if not ports:
         return cluster
-    services = (replace(one, called_ports=ports[one.key]) if one.key in ports else one for one in cluster.services)
+    services = (
+        replace(service, called_ports=ports[service.key]) if service.key in ports else service
+        for service in cluster.services
+    )
     return replace(cluster, services=tuple(services))
 
 
 def _of_ingress(ingress: Object, classes: Mapping[str, Object]) -> Iterator[Backend]:
     namespace = namespace_of(ingress)
     defaults = [name for name, obj in classes.items() if "true" in _at(obj, "metadata", "annotations", DEFAULT_CLASS)]
-    stated = [*_at(ingress, "spec", "ingressClassName"), *_at(ingress, "metadata", "annotations", CLASS_ANNOTATION)]
-    parent = str(next(iter([*stated, *defaults]), ""))
+    configured = [*_at(ingress, "spec", "ingressClassName"), *_at(ingress, "metadata", "annotations", CLASS_ANNOTATION)]
+    parent = str(next(iter([*configured, *defaults]), ""))
     controller = str(next(_at(classes.get(parent), "spec", "controller"), ""))
-    services = [one for one in _at(ingress, "spec", "rules", "http", "paths", "backend", "service") if _is_named(one)]
+    services = [
+        service
+        for service in _at(ingress, "spec", "rules", "http", "paths", "backend", "service")
+        if _is_named(service)
+    ]
     given = next(_at(ingress, "metadata", "annotations"), None)
     annotations = tuple(deciding(given).items()) if isinstance(given, dict) else ()
     for service in services or filter(_is_named, _at(ingress, "spec", "defaultBackend", "service")):
@@ -79,7 +86,7 @@ def _of_ingress(ingress: Object, classes: Mapping[str, Object]) -> Iterator[Back
 
 
 def _of_route(route: Object) -> Iterator[Backend]:
-    """Those of a route of a Gateway; one whose parent is a Service routes calls inside a mesh."""
+    """Yield the backends of a Gateway's route. Mesh routes, whose parent is a Service, are skipped."""
     namespace = namespace_of(route)
     gateways = [ref for ref in _at(route, "spec", "parentRefs") if _is_of_kind(ref, "Gateway")]
     for ref in _at(route, "spec", "rules", "backendRefs") if gateways else ():
@@ -102,7 +109,7 @@ def _is_of_kind(reference: Any, default: str) -> bool:
 
 
 def _at(value: Any, *path: str) -> Iterator[Any]:
-    """The values at *path* of *value*, through all lists on the way; none where it has another shape."""
+    """Yield the values at *path*, descending into every list on the way. Unexpected shapes yield nothing."""
     if isinstance(value, list):
         for item in value:
             yield from _at(item, *path)

@@ -1,4 +1,4 @@
-"""The policies of a Job and its status, as nouns."""
+"""Convert the policies and status of a Job."""
 
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.model.k8s.job import (
@@ -16,7 +16,7 @@ from gxsim.model.k8s.job import (
 
 
 def job_rules(spec: kubernetes.JobSpec) -> JobRules:
-    """What *spec* says of indexes, failed pods and success."""
+    """Extract the completion mode, per-index limits, pod failure policy and success policy from a Job's *spec*."""
     failures = spec.pod_failure_policy.rules if spec.pod_failure_policy else None
     successes = spec.success_policy.rules if spec.success_policy else None
     return JobRules(
@@ -29,7 +29,7 @@ def job_rules(spec: kubernetes.JobSpec) -> JobRules:
 
 
 def job_progress(status: kubernetes.WorkloadStatus) -> JobProgress:
-    """The indexes that are done by *status*, and the end that its conditions name."""
+    """Extract the completed and failed indexes and the final condition from a Job's *status*."""
     ends = (
         JobEnd(condition.type in (COMPLETE, SUCCESS_CRITERIA_MET), condition.reason or "", condition.message or "")
         for condition in status.conditions or ()

@@ -1,7 +1,4 @@
-"""Network policies as the API writes them into nouns.
-
-Source: k8s.io/api networking/v1/types.go.
-"""
+"""Convert NetworkPolicy objects (k8s.io/api networking/v1/types.go), and dispatch the other policy kinds."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
@@ -38,27 +35,33 @@ PEERS = {INGRESS: "from", EGRESS: "to"}
 
 
 def is_network_policy(obj: Object) -> bool:
-    """Whether ``network_policy`` reads *obj*."""
+    """Return True if ``parse_network_policy`` supports *obj*."""
     return obj["kind"].endswith("NetworkPolicy") and _reader(obj) is not None
 
 
 def network_policy(obj: Object, source: str = "") -> NetworkPolicy:
-    """A policy of any of the kinds that ``is_network_policy`` knows."""
-    read = _reader(obj)
-    assert read is not None
-    return read(obj, source)
+    """Convert a Kubernetes, cluster-wide or CNI policy. *obj* must satisfy ``is_network_policy``."""
+    parse = _reader(obj)
+    assert parse is not None
+    return parse(obj, source)
 
 
 def notes_on_unstated_namespaces(cluster: Cluster, documents: Iterable[Document]) -> Iterator[Note]:
-    """The policies whose *documents* name no namespace, and that would select pods only in another than the default."""
+    """Yield a note for each policy without a namespace that selects no pods in ``default`` but would elsewhere."""
     policies = [policy for policy in cluster.network_policies if policy.namespace == DEFAULT_NAMESPACE]
     if not policies:
         return
-    written = ((one.source, one.value.get("metadata") or {}) for one in documents if one.kind.endswith("NetworkPolicy"))
-    unstated = {(source, metadata.get("name")) for source, metadata in written if not metadata.get("namespace")}
+    written = (
+        (document.source, document.value.get("metadata") or {})
+        for document in documents
+        if document.kind.endswith("NetworkPolicy")
+    )
+    without_namespace = {
+        (source, metadata.get("name")) for source, metadata in written if not metadata.get("namespace")
+    }
     templates = cluster.templates
     in_default = [template for template in templates if template.namespace == DEFAULT_NAMESPACE]
-    for policy in (policy for policy in policies if (policy.source, policy.name) in unstated):
+    for policy in (policy for policy in policies if (policy.source, policy.name) in without_namespace):
         selects = policy.subject.pods.matches
         if any(selects(template.labels) for template in in_default):
             continue
@@ -74,7 +77,7 @@ def _reader(obj: Object) -> Callable[[Object, str], NetworkPolicy] | None:
     group = str(obj.get("apiVersion")).rpartition("/")[0]
     if group == GROUP and obj["kind"] in CLUSTER_KINDS:
         from gxsim.loader.objects.cluster_network_policies import (
-            cluster_network_policy,  # start-up time: few inputs have one
+            cluster_network_policy,  # imported late: few inputs have one
         )
 
         return cluster_network_policy
@@ -84,7 +87,7 @@ def _reader(obj: Object) -> Callable[[Object, str], NetworkPolicy] | None:
 
 
 def _namespaced_policy(obj: Object, source: str) -> NetworkPolicy:
-    """A NetworkPolicy; rules of a direction that is not among its policyTypes do not count."""
+    """Convert a NetworkPolicy. Rules for a direction that is not in ``policyTypes`` are ignored."""
     namespace, spec = namespace_of(obj), with_zero_values(obj, obj["kind"]).get("spec") or {}
     types = spec.get("policyTypes") or ["Ingress", *(["Egress"] if spec.get(EGRESS) else [])]
     ingress, egress = (_rules(spec, side, namespace) if side.title() in types else None for side in PEERS)

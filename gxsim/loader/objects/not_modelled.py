@@ -1,4 +1,4 @@
-"""What objects of kinds that gxsim reads say, and gxsim does not simulate."""
+"""Report the fields of supported kinds that gxsim does not simulate. Pod spec fields are in ``pod_fields``."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -15,17 +15,17 @@ NO_SOURCE = "whether its volume's dataSource exists"
 UNREAD_RULES = "its rules, which may allow or deny connections of the selected pods"
 IN_GRAPH = "in the dependency graph; it applies only to request paths"
 TOPOLOGY_MODES = ("service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints")
-# Resources whose number gxsim counts as controllers create them, and those that no controller of Kubernetes creates.
+# Quota resources that gxsim counts when controllers create them, or that no built-in controller creates.
 COUNTED = frozenset(
     """pods persistentvolumeclaims replicasets.apps jobs.batch deployments.apps statefulsets.apps daemonsets.apps
     cronjobs.batch replicationcontrollers services secrets resourcequotas limitranges ingresses.networking.k8s.io
     networkpolicies.networking.k8s.io horizontalpodautoscalers.autoscaling poddisruptionbudgets.policy""".split()
 )
-DEVICES = "deviceclass.resource.k8s.io/"  # in the keys of devices; kubernetes pkg/quota/v1/evaluator/core
+DEVICES = "deviceclass.resource.k8s.io/"  # part of the quota keys for devices (kubernetes pkg/quota/v1/evaluator/core)
 
 
 def unmodelled_parts(obj: Object, source: str) -> Iterator[Unmodelled]:
-    """The fields of *obj* that are not simulated."""
+    """Yield an entry for each field of *obj* that is not simulated."""
     kind, metadata, spec = obj["kind"], obj["metadata"], obj.get("spec") or {}
     namespace = metadata.get("namespace")
     name = f"{namespace}/{metadata['name']}" if namespace else metadata["name"]
@@ -50,25 +50,28 @@ def unmodelled_parts(obj: Object, source: str) -> Iterator[Unmodelled]:
 
 
 def _is_uncounted(key: str) -> bool:
-    """Whether a *key* of a quota bounds what controllers create and gxsim does not, such as ControllerRevisions."""
+    """Return True if the quota *key* limits objects that only real controllers create, such as ControllerRevisions."""
     if key.startswith("count/"):
         return key.removeprefix("count/") not in COUNTED
-    return key == "configmaps" or DEVICES in key  # each namespace gets the ConfigMap kube-root-ca.crt
+    return key == "configmaps" or DEVICES in key  # every namespace gets the ConfigMap kube-root-ca.crt
 
 
 def unmodelled_policy(policy: NetworkPolicy) -> Iterator[Unmodelled]:
-    """The network *policy*, if its rules are not followed."""
+    """Yield an entry for *policy* if it is a CNI policy, whose rules are not evaluated."""
     if policy.tier == OF_PLUGIN:
         yield Unmodelled(kind=policy.kind, name=policy.key, source=policy.source, reason=UNREAD_RULES)
 
 
 def has_topology_mode(annotations: Object) -> bool:
-    """Whether a Service asks for topology aware routing, which comes before its trafficDistribution."""
+    """Return True if a Service enables topology aware routing, which overrides its ``trafficDistribution``."""
     return any(str(annotations.get(name)).lower() == "auto" for name in TOPOLOGY_MODES)
 
 
 def _of_service(spec: Object, annotations: Object) -> Iterator[tuple[str, str]]:
-    """What is not followed of a Service; requests follow its traffic policies, the dependency graph does not."""
+    """Yield each unmodelled field with its reason.
+
+    Requests follow traffic policies, but the dependency graph does not.
+    """
     if spec.get("externalTrafficPolicy") == "Local":
         yield "externalTrafficPolicy", f"externalTrafficPolicy Local {IN_GRAPH}"
     if spec.get("internalTrafficPolicy") == "Local":
@@ -82,18 +85,16 @@ def _of_service(spec: Object, annotations: Object) -> Iterator[tuple[str, str]]:
 
 
 def _of_stateful_set(spec: Object) -> Iterator[str]:
-    """What is not followed of a StatefulSet."""
     if any(_waits_for_source(claim.get("spec") or {}) for claim in spec.get("volumeClaimTemplates") or ()):
         yield NO_SOURCE
 
 
 def _waits_for_source(claim: Object) -> bool:
-    """Whether the spec of a claim without a volume names what its volume is filled from."""
+    """Return True if a PVC spec has a data source and no volume yet."""
     return not claim.get("volumeName") and bool(claim.get("dataSource") or claim.get("dataSourceRef"))
 
 
 def _of_job(spec: Object) -> Iterator[str]:
-    """What is not followed of a Job."""
     if spec.get("managedBy") not in (None, JOB_CONTROLLER):
         yield "its managedBy"
     rules = (spec.get("podFailurePolicy") or {}).get("rules") or ()

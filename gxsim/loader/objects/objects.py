@@ -1,4 +1,4 @@
-"""Every other object of the API's own shape into nouns, and a list of objects into a Cluster."""
+"""Convert Kubernetes objects to the dataclasses of ``model.k8s``, and assemble them into a Cluster."""
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
@@ -62,12 +62,13 @@ Object = Mapping[str, Any]
 
 
 def node(obj: Object, source: str = "") -> Node:
-    """A Node; allocatable falls back to capacity, and a node without conditions counts as Ready.
-
-    A condition that says neither True nor False says that nothing is known.
-    """
-    read = fields_of(kubernetes.Node, obj)
-    metadata, spec, status = read.metadata, read.spec or kubernetes.NodeSpec(), read.status or kubernetes.NodeStatus()
+    """Convert a Node. Allocatable falls back to capacity, and a node without a Ready condition is Ready."""
+    parsed = fields_of(kubernetes.Node, obj)
+    metadata, spec, status = (
+        parsed.metadata,
+        parsed.spec or kubernetes.NodeSpec(),
+        parsed.status or kubernetes.NodeStatus(),
+    )
     capacity = amounts(status.capacity)
     ready = next((c for c in status.conditions or () if c.type == "Ready"), kubernetes.Condition(status="True"))
     return Node(
@@ -94,7 +95,7 @@ def node(obj: Object, source: str = "") -> Node:
 
 
 def _pod_networks(spec: kubernetes.NodeSpec) -> tuple[str, ...]:
-    """The ranges of the addresses of a node's pods, one for each version of IP. Raises ValueError as the API does."""
+    """Return the node's pod CIDRs, one per IP family. Raises ValueError with the API server's message."""
     given = spec.pod_cidrs or ([spec.pod_cidr] if spec.pod_cidr else [])
     for number, written in enumerate(given):
         if network(written) is None:
@@ -103,7 +104,7 @@ def _pod_networks(spec: kubernetes.NodeSpec) -> tuple[str, ...]:
 
 
 def _own_pod_spec(workload_spec: Object, template: Object) -> Object:
-    """The spec of the pods of *template*, less the volumes whose places claims of the StatefulSet take.
+    """Return the pod spec of *template* without the volumes that ``volumeClaimTemplates`` override.
 
     See updateStorage in kubernetes pkg/controller/statefulset/stateful_set_utils.go.
     """
@@ -115,22 +116,22 @@ def _own_pod_spec(workload_spec: Object, template: Object) -> Object:
 
 
 def workload(obj: Object, source: str = "") -> Workload:
-    """A Deployment, StatefulSet, DaemonSet, ReplicaSet, ReplicationController, Job or CronJob."""
-    kind, plain = obj["kind"], obj.get("spec") or {}
+    """Convert a Deployment, StatefulSet, DaemonSet, ReplicaSet, ReplicationController, Job or CronJob."""
+    kind, raw_spec = obj["kind"], obj.get("spec") or {}
     metadata = fields_of(kubernetes.ObjectMeta, obj["metadata"])
-    spec = fields_of(kubernetes.WorkloadSpec, plain)
+    spec = fields_of(kubernetes.WorkloadSpec, raw_spec)
     status = fields_of(kubernetes.WorkloadStatus, obj.get("status") or {})
-    plain_run = plain["jobTemplate"]["spec"] if kind == "CronJob" else plain
-    run = fields_of(kubernetes.JobSpec, with_job_defaults(plain_run))
-    template = plain_run.get("template") or {}
+    template_owner_spec = raw_spec["jobTemplate"]["spec"] if kind == "CronJob" else raw_spec
+    job = fields_of(kubernetes.JobSpec, with_job_defaults(template_owner_spec))
+    template = template_owner_spec.get("template") or {}
     strategy = spec.strategy or spec.update_strategy or kubernetes.Strategy()
     rolling = strategy.rolling_update or kubernetes.RollingUpdate()
     rolling_defaults = DEFAULTS["RollingUpdateDaemonSet" if kind == "DaemonSet" else "RollingUpdateDeployment"]
-    most_unavailable = 1 if kind == "StatefulSet" else rolling_defaults["maxUnavailable"]
+    default_max_unavailable = 1 if kind == "StatefulSet" else rolling_defaults["maxUnavailable"]
     retention = spec.persistent_volume_claim_retention_policy or kubernetes.ClaimRetentionPolicy()
     history = spec.revision_history_limit
     end = _end(status) if kind == "Job" else None
-    pod_spec = _own_pod_spec(plain, template)
+    pod_spec = _own_pod_spec(raw_spec, template)
     pods = pod_template(metadata.namespace, template.get("metadata") or {}, pod_spec, template.get(WRITTEN))
     if saved := (metadata.annotations or {}).get(SAVED_NEEDS):
         pods = replace(pods, saved_needs=str(saved))
@@ -140,7 +141,7 @@ def workload(obj: Object, source: str = "") -> Workload:
         name=metadata.name,
         template=pods,
         replicas=spec.replicas,
-        selector=_workload_selector(kind, plain.get("selector")),
+        selector=_workload_selector(kind, raw_spec.get("selector")),
         labels=metadata.labels or {},
         owner=owner_reference(metadata),
         uid=metadata.uid or "",
@@ -151,22 +152,22 @@ def workload(obj: Object, source: str = "") -> Workload:
         partition=None if strategy.type and not strategy.rolling_update else rolling.partition or 0,
         first_ordinal=(spec.ordinals.start or 0) if spec.ordinals else 0,
         max_surge=_or(rolling.max_surge, rolling_defaults["maxSurge"]),
-        max_unavailable=_or(rolling.max_unavailable, most_unavailable),
+        max_unavailable=_or(rolling.max_unavailable, default_max_unavailable),
         min_ready_s=spec.min_ready_seconds or 0.0,
         progress_deadline_s=spec.progress_deadline_seconds,
         revision_history_limit=None if history == DEFAULTS["DeploymentSpec"]["revisionHistoryLimit"] else history,
         paused=bool(spec.paused),
-        completions=run.completions,
-        parallelism=run.parallelism,
-        backoff_limit=run.backoff_limit,
-        active_deadline_s=run.active_deadline_seconds,
-        ttl_s=run.ttl_seconds_after_finished,
-        pod_replacement_policy=run.pod_replacement_policy,
-        job_rules=job_rules(run),
+        completions=job.completions,
+        parallelism=job.parallelism,
+        backoff_limit=job.backoff_limit,
+        active_deadline_s=job.active_deadline_seconds,
+        ttl_s=job.ttl_seconds_after_finished,
+        pod_replacement_policy=job.pod_replacement_policy,
+        job_rules=job_rules(job),
         job_progress=job_progress(status),
-        suspend=run.suspend,
+        suspend=job.suspend,
         finished=end is not None,
-        cron=_cron_schedule(fields_of(kubernetes.CronJobSpec, plain)) if kind == "CronJob" else None,
+        cron=_cron_schedule(fields_of(kubernetes.CronJobSpec, raw_spec)) if kind == "CronJob" else None,
         created_unix_s=epoch_s(metadata.creation_timestamp),
         update_revision=status.update_revision or (metadata.annotations or {}).get(REVISION) or "",
         current_revision=status.current_revision or "",
@@ -184,29 +185,32 @@ def workload(obj: Object, source: str = "") -> Workload:
 
 
 def _was_available(status: kubernetes.WorkloadStatus) -> bool:
-    """Whether all pods of a Deployment's present template have been available (DeploymentComplete)."""
-    true = (condition for condition in status.conditions or () if condition.status == "True")
-    return any(condition.type == "Progressing" and condition.reason == "NewReplicaSetAvailable" for condition in true)
+    """Return True if a Deployment's rollout has completed (DeploymentComplete)."""
+    conditions = (condition for condition in status.conditions or () if condition.status == "True")
+    return any(
+        condition.type == "Progressing" and condition.reason == "NewReplicaSetAvailable" for condition in conditions
+    )
 
 
 def _present_pods(kind: str, status: kubernetes.WorkloadStatus) -> int | None:
-    """How many pods of the present template *status* counts; None where it does not."""
+    """Return the number of pods of the current template in *status*, or None if it has no count."""
     counts = {"Deployment": status.updated_replicas, "DaemonSet": status.current_number_scheduled}
     count = counts.get(kind, status.replicas)
     return 0 if count is None and (status.observed_generation or status.conditions) else count
 
 
 def _refused(kind: str, replicas: int, status: kubernetes.WorkloadStatus) -> Denial | None:
-    """Why the cluster refuses to create more pods, by *status*; None where it refuses none.
+    """Return why the cluster rejects the workload's new pods, or None if *status* shows no rejection.
 
-    ReplicaSets and ReplicationControllers have a condition until a try succeeds, and their Deployments repeat it
+    ReplicaSets and ReplicationControllers keep a condition until a creation succeeds, and Deployments copy it
     (calculateStatus in kubernetes pkg/controller/replicaset/replica_set_utils.go, getReplicaFailures in
-    pkg/controller/deployment/progress.go). Others only have fewer pods than they want, which Events explain.
+    pkg/controller/deployment/progress.go). Other kinds only show too few pods, so their Denial has no message until an
+    Event supplies one.
     """
     conditions = [c for c in status.conditions or () if c.type == "ReplicaFailure" and c.status == "True"]
-    refusal = next((c for c in conditions if c.reason == "FailedCreate"), None)
-    if refusal is not None:
-        return denial_of(refusal.message or "")
+    failure = next((c for c in conditions if c.reason == "FailedCreate"), None)
+    if failure is not None:
+        return denial_of(failure.message or "")
     counts = {
         "StatefulSet": (status.replicas, replicas),
         "DaemonSet": (status.current_number_scheduled, status.desired_number_scheduled or 0),
@@ -217,7 +221,7 @@ def _refused(kind: str, replicas: int, status: kubernetes.WorkloadStatus) -> Den
 
 
 def _with_reasons(workloads: Iterable[Workload], events: Iterable[Object]) -> Iterator[Workload]:
-    """*workloads*, those whose pods are refused with what *events* say of the reason."""
+    """Yield *workloads*, filling in unexplained denials from their FailedCreate *events*."""
     denials: dict[tuple[str | None, ...], Denial] = {}
     for event in events:
         about = event.get("involvedObject") or event.get("regarding") or {}
@@ -231,7 +235,7 @@ def _with_reasons(workloads: Iterable[Workload], events: Iterable[Object]) -> It
 
 
 def _workload_selector(kind: str, selector: Object | None) -> LabelSelector | None:
-    """The selector of a workload; a ReplicationController writes labels alone."""
+    """Convert a workload's selector. That of a ReplicationController is a plain label map."""
     if selector is None or (kind == "ReplicationController" and not selector):
         return None
     if kind == "ReplicationController":
@@ -252,15 +256,15 @@ def _cron_schedule(spec: kubernetes.CronJobSpec) -> CronSchedule:
 
 
 def _end(status: kubernetes.WorkloadStatus) -> kubernetes.Condition | None:
-    """The condition that says that a Job is over: Complete or Failed."""
-    over = (c for c in status.conditions or () if c.type in ("Complete", "Failed") and c.status == "True")
-    return next(over, None)
+    """Return a Job's Complete or Failed condition, or None if it has not finished."""
+    final = (c for c in status.conditions or () if c.type in ("Complete", "Failed") and c.status == "True")
+    return next(final, None)
 
 
 def claim(obj: Object, source: str = "") -> Claim:
-    read = fields_of(kubernetes.PersistentVolumeClaim, obj)
-    metadata, spec = read.metadata, read.spec or kubernetes.ClaimSpec()
-    phase = read.status.phase if read.status else None
+    parsed = fields_of(kubernetes.PersistentVolumeClaim, obj)
+    metadata, spec = parsed.metadata, parsed.spec or kubernetes.ClaimSpec()
+    phase = parsed.status.phase if parsed.status else None
     annotations = metadata.annotations or {}
     volume = spec.volume_name or ""
     return Claim(
@@ -283,8 +287,8 @@ def claim(obj: Object, source: str = "") -> Claim:
 
 
 def volume(obj: Object, source: str = "") -> Volume:
-    read = fields_of(kubernetes.PersistentVolume, obj)
-    metadata, spec = read.metadata, read.spec or kubernetes.VolumeSpec()
+    parsed = fields_of(kubernetes.PersistentVolume, obj)
+    metadata, spec = parsed.metadata, parsed.spec or kubernetes.VolumeSpec()
     reference, csi = spec.claim_ref, spec.csi or kubernetes.CSISource()
     return Volume(
         name=metadata.name,
@@ -295,7 +299,7 @@ def volume(obj: Object, source: str = "") -> Volume:
         labels=metadata.labels or {},
         claim=f"{reference.namespace}/{reference.name}" if reference else "",
         claim_uid=(reference.uid or "") if reference else "",
-        phase=(read.status.phase if read.status else None) or "Available",
+        phase=(parsed.status.phase if parsed.status else None) or "Available",
         volume_mode=spec.volume_mode,
         reclaim_policy=spec.persistent_volume_reclaim_policy,
         csi_driver=csi.driver,
@@ -305,24 +309,24 @@ def volume(obj: Object, source: str = "") -> Volume:
 
 
 def storage_class(obj: Object, source: str = "") -> StorageClass:
-    read = fields_of(kubernetes.StorageClass, obj)
-    annotations, topologies = read.metadata.annotations or {}, read.allowed_topologies
+    parsed = fields_of(kubernetes.StorageClass, obj)
+    annotations, topologies = parsed.metadata.annotations or {}, parsed.allowed_topologies
     return StorageClass(
-        name=read.metadata.name,
-        provisioner=read.provisioner,
-        binding_mode=read.volume_binding_mode,
-        reclaim_policy=read.reclaim_policy,
+        name=parsed.metadata.name,
+        provisioner=parsed.provisioner,
+        binding_mode=parsed.volume_binding_mode,
+        reclaim_policy=parsed.reclaim_policy,
         allowed_topologies=NodeSelector(tuple(_topology_term(t) for t in topologies)) if topologies else None,
-        allow_volume_expansion=bool(read.allow_volume_expansion),
-        parameters=read.parameters or {},
+        allow_volume_expansion=bool(parsed.allow_volume_expansion),
+        parameters=parsed.parameters or {},
         default=annotations.get("storageclass.kubernetes.io/is-default-class") == "true",
         annotations=annotations,
     )
 
 
 def service(obj: Object, source: str = "") -> Service:
-    read = fields_of(kubernetes.Service, obj)
-    metadata, spec = read.metadata, read.spec or kubernetes.ServiceSpec()
+    parsed = fields_of(kubernetes.Service, obj)
+    metadata, spec = parsed.metadata, parsed.spec or kubernetes.ServiceSpec()
     return Service(
         namespace=metadata.namespace,
         name=metadata.name,
@@ -351,8 +355,8 @@ def service(obj: Object, source: str = "") -> Service:
 
 
 def disruption_budget(obj: Object, source: str = "") -> PodDisruptionBudget:
-    read = fields_of(kubernetes.PodDisruptionBudget, obj)
-    metadata, spec = read.metadata, read.spec or kubernetes.BudgetSpec()
+    parsed = fields_of(kubernetes.PodDisruptionBudget, obj)
+    metadata, spec = parsed.metadata, parsed.spec or kubernetes.BudgetSpec()
     return PodDisruptionBudget(
         namespace=metadata.namespace,
         name=metadata.name,
@@ -360,47 +364,47 @@ def disruption_budget(obj: Object, source: str = "") -> PodDisruptionBudget:
         min_available=spec.min_available,
         max_unavailable=spec.max_unavailable,
         unhealthy_pod_eviction_policy=spec.unhealthy_pod_eviction_policy or "IfHealthyBudget",
-        disruptions_allowed=(read.status.disruptions_allowed or 0) if read.status else 0,
+        disruptions_allowed=(parsed.status.disruptions_allowed or 0) if parsed.status else 0,
         owner=owner_reference(metadata),
         source=source,
     )
 
 
 def csi_node(obj: Object, source: str = "") -> CSINode:
-    read = fields_of(kubernetes.CSINode, obj)
-    drivers = (read.spec.drivers if read.spec else None) or ()
+    parsed = fields_of(kubernetes.CSINode, obj)
+    drivers = (parsed.spec.drivers if parsed.spec else None) or ()
     limits = {d.name: d.allocatable.count for d in drivers if d.allocatable and d.allocatable.count is not None}
     topology_keys = {driver.name: tuple(driver.topology_keys or ()) for driver in drivers}
-    return CSINode(name=read.metadata.name, limits=limits, topology_keys=topology_keys)
+    return CSINode(name=parsed.metadata.name, limits=limits, topology_keys=topology_keys)
 
 
 def csi_driver(obj: Object, source: str = "") -> CSIDriver:
-    read = fields_of(kubernetes.CSIDriver, obj)
-    spec = read.spec or kubernetes.CSIDriverSpec()
+    parsed = fields_of(kubernetes.CSIDriver, obj)
+    spec = parsed.spec or kubernetes.CSIDriverSpec()
     return CSIDriver(
-        name=read.metadata.name,
+        name=parsed.metadata.name,
         attach_required=spec.attach_required,
         storage_capacity=bool(spec.storage_capacity),
     )
 
 
 def csi_storage_capacity(obj: Object, source: str = "") -> CSIStorageCapacity:
-    read = fields_of(kubernetes.CSIStorageCapacity, obj)
-    largest = read.capacity if read.maximum_volume_size is None else read.maximum_volume_size
+    parsed = fields_of(kubernetes.CSIStorageCapacity, obj)
+    largest = parsed.capacity if parsed.maximum_volume_size is None else parsed.maximum_volume_size
     return CSIStorageCapacity(
-        name=read.metadata.name,
-        storage_class=read.storage_class_name or "",
-        node_topology=label_selector(read.node_topology),
+        name=parsed.metadata.name,
+        storage_class=parsed.storage_class_name or "",
+        node_topology=label_selector(parsed.node_topology),
         limit_bytes=None if largest is None else amounts({"storage": largest})["storage"],
-        capacity_bytes=amounts({"storage": read.capacity or 0})["storage"],
+        capacity_bytes=amounts({"storage": parsed.capacity or 0})["storage"],
     )
 
 
 def priority_class(obj: Object, source: str = "") -> PriorityClass:
-    read = fields_of(kubernetes.PriorityClass, obj)
+    parsed = fields_of(kubernetes.PriorityClass, obj)
     return PriorityClass(
-        name=read.metadata.name,
-        value=read.value or 0,
+        name=parsed.metadata.name,
+        value=parsed.value or 0,
         manifest=obj,
     )
 
@@ -409,12 +413,12 @@ def _as_written(obj: Object, source: str = "") -> Object:
     return obj
 
 
-REVISION = "deployment.kubernetes.io/revision"  # annotation of a Deployment, and of the ReplicaSets that it makes
-READ_ERRORS = (AttributeError, KeyError, TypeError, ValueError)  # what a reader raises where a field has another shape
+REVISION = "deployment.kubernetes.io/revision"  # annotation on a Deployment and its ReplicaSets
+READ_ERRORS = (AttributeError, KeyError, TypeError, ValueError)  # raised when a field has an unexpected shape
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Job", "CronJob")
 POLICIES = ("NetworkPolicy", "Role", "ClusterRole", "RoleBinding", "ClusterRoleBinding", "ServiceAccount")
 PARTLY_MODELLED = {"HorizontalPodAutoscaler": "scaling with load; only minReplicas and maxReplicas apply"}
-# Their existence changes nothing: what is read of them, if anything, is read before.
+# Kinds that need no Cluster entry and no note. Anything that gxsim uses from them is read separately.
 NAMED_ONLY = (
     *("ConfigMap", "Secret", "Endpoints", "EndpointSlice", "Event", "Lease", "ControllerRevision", "PodTemplate"),
     *("CustomResourceDefinition", "APIService", "IngressClass", "RuntimeClass", "ComponentStatus", "VolumeAttachment"),
@@ -442,27 +446,27 @@ READERS: dict[str, tuple[str, Callable[[Object, str], Any]]] = {
 
 def cluster(
     objects: Iterable[Object | tuple[Object, str]],
-    unreadable: Callable[[int, Exception], None] | None = None,
+    on_error: Callable[[int, Exception], None] | None = None,
 ) -> Cluster:
-    """All *objects* (each alone or with its ``file:line``) as one Cluster; kinds gxsim does not model are listed.
+    """Convert *objects*, each optionally paired with its ``file:line``, into a Cluster.
 
-    *unreadable* is called with the place of each object that cannot be read, counted without those before it, and the
-    error; without it the error is raised.
+    Unsupported kinds are listed as unmodelled. For an object that cannot be read, *on_error* is called with its index,
+    not counting earlier unreadable objects, and the error. Without *on_error*, the error is raised.
     """
     fields: dict[str, list[Any]] = defaultdict(list)
     namespaces: dict[str, Mapping[str, str]] = {}
-    used: dict[str, Mapping[str, str]] = {}
+    implied_namespaces: dict[str, Mapping[str, str]] = {}
     endpoints = []
     events: list[Object] = []
     configuring: list[Object] = []
-    of_webhooks: list[Configuration] = []
-    taken = 0.0
-    index, known = 0, results_of("objects")
-    for item in objects:
-        obj, source = item if isinstance(item, tuple) else (item, "")
+    webhook_configurations: list[Configuration] = []
+    taken_unix_s = 0.0
+    index, cached = 0, results_of("objects")
+    for entry in objects:
+        obj, source = entry if isinstance(entry, tuple) else (entry, "")
         try:
-            newest_s, typed = _read(obj, source, known)
-            taken = max(taken, newest_s)
+            newest_s, typed = _read(obj, source, cached)
+            taken_unix_s = max(taken_unix_s, newest_s)
             kind, metadata = obj["kind"], obj.get("metadata")
             metadata = metadata if isinstance(metadata, dict) else {}
             if kind == "Namespace":
@@ -473,30 +477,31 @@ def cluster(
                 fields["network_policies"].append(policy := network_policy(obj, source))
                 fields["unmodelled"] += unmodelled_policy(policy)
                 if policy.namespace:
-                    used[policy.namespace] = {NAMESPACE_LABEL: policy.namespace}
+                    implied_namespaces[policy.namespace] = {NAMESPACE_LABEL: policy.namespace}
             elif kind in READERS and (kind not in KINDS or kind_of(obj)):
                 if field := READERS[kind][0]:
                     fields[field].append(typed)
                 fields["unmodelled"] += unmodelled_parts(obj, source)
                 if metadata.get("namespace"):
-                    used[metadata["namespace"]] = {NAMESPACE_LABEL: metadata["namespace"]}
+                    implied_namespaces[metadata["namespace"]] = {NAMESPACE_LABEL: metadata["namespace"]}
             elif is_configuration(obj):
-                of_webhooks.append(configuration(obj, source))
+                webhook_configurations.append(configuration(obj, source))
             elif kind == "Event" and obj.get("reason") == "FailedCreate":
                 events.append(obj)
             elif kind in CONFIGURING_KINDS:
                 configuring.append(obj)
             elif kind not in NAMED_ONLY:
                 name = str(metadata.get("name") or "")
-                if kind in READERS:  # of another group, as Service.serving.knative.dev
+                if kind in READERS:  # same kind in another group, such as Service.serving.knative.dev
                     kind = f"{kind}.{str(obj.get('apiVersion')).rpartition('/')[0]}"
                 reason = PARTLY_MODELLED.get(kind, KIND_NOT_MODELLED)
-                about = ABOUT_PATHS if kind == "Ingress" and metadata.get("uid") else ""  # any snapshot has some
+                # nearly every snapshot has some
+                about = ABOUT_PATHS if kind == "Ingress" and metadata.get("uid") else ""
                 fields["unmodelled"].append(Unmodelled(kind=kind, name=name, source=source, reason=reason, about=about))
         except READ_ERRORS as error:
-            if unreadable is None:
+            if on_error is None:
                 raise
-            unreadable(index, error)
+            on_error(index, error)
             continue
         index += 1
     written = [entry for entry in endpoints if entry is not None]
@@ -506,31 +511,31 @@ def cluster(
         fields["workloads"] = list(_with_reasons(fields["workloads"], events))
     lists: dict[str, Any] = {name: tuple(values) for name, values in fields.items()}
     result = Cluster(
-        namespaces=used | namespaces,
+        namespaces=implied_namespaces | namespaces,
         api_servers=api_server_addresses(written),
-        taken_unix_s=taken or None,
+        taken_unix_s=taken_unix_s or None,
         configurations=configurations_of(configuring),
         notes=tuple(entry.note for entry in fields["unmodelled"]),
         **lists,
     )
-    return with_webhooks(result, of_webhooks, namespaces.keys())
+    return with_webhooks(result, webhook_configurations, namespaces.keys())
 
 
-def _read(obj: Object, source: str, known: dict[Hashable, Any] | None) -> tuple[float, Any]:
-    """The newest time of *obj*, and what the reader of its kind makes of it; *known* are those of an earlier input."""
-    if known and id(obj) in known:
-        newest_s, typed, _ = known[id(obj)]
+def _read(obj: Object, source: str, cached: dict[Hashable, Any] | None) -> tuple[float, Any]:
+    """Return the newest timestamp of *obj* and its converted form, or None. *cached* holds earlier results by id."""
+    if cached and id(obj) in cached:
+        newest_s, typed, _ = cached[id(obj)]
         return newest_s, typed if getattr(typed, "source", source) == source else replace(typed, source=source)
     newest_s, kind = newest_unix_s(obj), obj["kind"]
-    field, read = READERS.get(kind, ("", _as_written))
-    typed = read(obj, source) if field and (kind not in KINDS or kind_of(obj)) else None
-    if known is not None:
-        known[id(obj)] = newest_s, typed, obj
+    field, parse = READERS.get(kind, ("", _as_written))
+    typed = parse(obj, source) if field and (kind not in KINDS or kind_of(obj)) else None
+    if cached is not None:
+        cached[id(obj)] = newest_s, typed, obj
     return newest_s, typed
 
 
 def configurations_of(objects: Iterable[Object]) -> Configurations:
-    """The ConfigMaps and Secrets among *objects*; none is copied or decoded."""
+    """Index the ConfigMaps and Secrets in *objects* by kind, namespace and name, without copying or decoding them."""
     return {
         (obj["kind"], namespace_of(obj), str(obj["metadata"].get("name"))): obj
         for obj in objects
@@ -539,10 +544,10 @@ def configurations_of(objects: Iterable[Object]) -> Configurations:
 
 
 def newest_unix_s(obj: Object) -> float:
-    """The newest of the times at which something happened to *obj*, in seconds since 1970; 0 where it has none.
+    """Return the newest timestamp in *obj* in Unix seconds, or 0 if it has none.
 
-    The deletion timestamp does not count: it lies ahead by the grace period. Custom resources are not asked, as their
-    times may mean anything.
+    The deletion timestamp is ignored, because it lies one grace period ahead. So are custom resources, whose times may
+    mean anything.
     """
     kind, status, spec = obj["kind"], obj.get("status") or {}, obj.get("spec") or {}
     if kind not in READERS and kind not in NAMED_ONLY and kind != "Namespace":

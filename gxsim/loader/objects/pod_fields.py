@@ -1,4 +1,8 @@
-"""What a pod spec says about where or whether its pods run, and gxsim cannot follow."""
+"""Report pod spec fields that gxsim does not simulate as written.
+
+These are unsupported fields that affect where or whether pods run, and fractional byte quantities such as ``512m``
+written for ``512Mi``.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
@@ -10,9 +14,38 @@ from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.k8s.volume_drivers import ATTACHED_SOURCES
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.model import Model
+from gxsim.util.units import parse_quantity
+
+IN_BYTES = ("memory", "ephemeral-storage")  # warningsForPodSpec in kubernetes pkg/api/pod/warnings.go
+LEAST_MEANT_BYTES = 2**20  # larger fractions are intentional: the API server writes 1.2Gi as 1288490188800m
+
+
+def notes_on_fractional_bytes(cluster: Cluster) -> Iterator[Note]:
+    """Yield the API server's warning for each workload or bare pod with a fractional byte value."""
+    templates = [
+        (f"{workload.kind} {workload.key}", workload.template, workload.source) for workload in cluster.workloads
+    ]
+    templates += [(f"Pod {pod.key}", pod.template, pod.source) for pod in cluster.pods if pod.owner is None]
+    for subject, template, source in templates:
+        spec = template.manifest.get("spec") or {}
+        amount = next(_fractional((*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))), "")
+        if amount:
+            reason = f'fractional byte value "{amount}" is invalid, must be an integer; rounded up, did you mean Mi?'
+            is_typo = parse_quantity(amount) < LEAST_MEANT_BYTES
+            yield Note(category=ASSUMED, subject=subject, reason=reason, source=source, first=is_typo)
+
+
+def _fractional(containers: Iterable[Mapping[str, Any]]) -> Iterator[str]:
+    for resources in (container.get("resources") or {} for container in containers):
+        for amounts in (resources.get("requests") or {}, resources.get("limits") or {}):
+            for name in IN_BYTES:
+                text = str(amounts.get(name, ""))
+                if text.endswith(("m", "u", "n")) and parse_quantity(text).denominator != 1:
+                    yield text
+
 
 OS_LABEL = "kubernetes.io/os"
-FIELDS = {  # of a pod spec that is not empty or false, and what is not known because of it
+FIELDS = {  # pod spec field -> what is unknown if it is set
     "resourceClaims": "device availability for its resourceClaims",
     "readinessGates": "readinessGates of new pods; assumed to pass immediately",
     "workloadRef": "gang scheduling (workloadRef)",
@@ -20,7 +53,7 @@ FIELDS = {  # of a pod spec that is not empty or false, and what is not known be
 }
 RESTART_RULES = "container restartPolicyRules"
 
-SAFE_SYSCTLS = {  # which every kubelet allows (kubernetes pkg/kubelet/sysctl/safe_sysctls.go)
+SAFE_SYSCTLS = {  # every kubelet allows these (kubernetes pkg/kubelet/sysctl/safe_sysctls.go)
     "kernel.shm_rmid_forced",
     "net.ipv4.ip_local_port_range",
     "net.ipv4.ip_local_reserved_ports",
@@ -37,12 +70,12 @@ SAFE_SYSCTLS = {  # which every kubelet allows (kubernetes pkg/kubelet/sysctl/sa
 
 
 def unmodelled_fields(workloads: Sequence[Workload], pods: Sequence[Pod]) -> Iterator[Unmodelled]:
-    """What is not followed of each of *workloads* and *pods*."""
+    """Yield an entry for each unsimulated pod spec field of *workloads* and *pods*."""
     return _listed(workloads, pods, _reasons)
 
 
 def unmodelled_disk_limits(cluster: Cluster, model: Model, faults: Sequence[Fault]) -> Iterator[Unmodelled]:
-    """The workloads and pods of *cluster* whose limits on what they write are not followed, if pods write at all."""
+    """Yield an entry for each unsimulated ephemeral storage limit, if the Model or a fault makes pods write to disk."""
     if any(entry.each in ("container", "emptyDir") for entry in model.host_growth) or _let_pods_write(faults):
         yield from _listed(cluster.workloads, cluster.pods, _reasons_of_disks)
 
@@ -54,7 +87,10 @@ def _let_pods_write(faults: Sequence[Fault]) -> bool:
 def _listed(
     workloads: Sequence[Workload], pods: Sequence[Pod], reasons: Callable[[PodTemplate], Iterator[tuple[str, str]]]
 ) -> Iterator[Unmodelled]:
-    """The *reasons* of the template of each of *workloads* and *pods*; what others of them made is not named again."""
+    """Yield an entry per (field, reason) that *reasons* finds in a template.
+
+    Objects owned by *workloads* are skipped.
+    """
     known = {workload.full_key for workload in workloads}
     for workload in workloads:
         if workload.owner_key not in known:
@@ -69,7 +105,7 @@ def _listed(
 
 
 def _reasons(template: PodTemplate) -> Iterator[tuple[str, str]]:
-    """What is not followed of the pods of *template*."""
+    """Yield each unsimulated field of *template* with its reason."""
     spec = template.manifest.get("spec") or {}
     yield from ((field, reason) for field, reason in FIELDS.items() if spec.get(field))
     if template.scheduler_name != "default-scheduler":
@@ -94,7 +130,7 @@ def _reasons(template: PodTemplate) -> Iterator[tuple[str, str]]:
 
 
 def _reasons_of_disks(template: PodTemplate) -> Iterator[tuple[str, str]]:
-    """The limits at which the kubelet evicts a pod (localStorageEviction in kubernetes pkg/kubelet/eviction)."""
+    """Yield the storage limits above which the kubelet evicts (localStorageEviction in pkg/kubelet/eviction)."""
     if template.limits.get("ephemeral-storage"):
         yield "limits", "eviction for exceeding limits.ephemeral-storage"
     empty_dirs = [volume["emptyDir"] or {} for volume in template.volumes if "emptyDir" in volume]
@@ -103,7 +139,7 @@ def _reasons_of_disks(template: PodTemplate) -> Iterator[tuple[str, str]]:
 
 
 def _reasons_of_security(spec: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    """What the security contexts of a pod *spec* need of a node."""
+    """Yield the security context fields that need node support: unsafe sysctls and Localhost profiles."""
     containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
     contexts = [part.get("securityContext") or {} for part in (spec, *containers)]
     names = [sysctl.get("name") for sysctl in contexts[0].get("sysctls") or ()]
@@ -115,12 +151,15 @@ def _reasons_of_security(spec: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
 
 
 def _reasons_of_containers(template: PodTemplate, spec: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    """What is not followed of the containers of *template*, whose pods have *spec*."""
+    """Yield the unsimulated lifecycle hooks and restart rules of the containers."""
     containers = spec.get("containers") or ()
     hooks = [container.get("lifecycle") or {} for container in containers]
     if any(hook.get("postStart") for hook in hooks):
         yield "postStart", "duration of its postStart hooks; assumed to be 0"
-    if any(hook.get("preStop") and not own.pre_stop_s for hook, own in zip(hooks, template.containers, strict=True)):
+    if any(
+        hook.get("preStop") and not container.pre_stop_s
+        for hook, container in zip(hooks, template.containers, strict=True)
+    ):
         yield "preStop", "duration of its preStop hooks; assumed to be 0"
     if any(container.get("restartPolicyRules") for container in containers):
         yield "restartPolicyRules", RESTART_RULES
@@ -129,9 +168,9 @@ def _reasons_of_containers(template: PodTemplate, spec: Mapping[str, Any]) -> It
 def assumed_runtime_classes(
     objects: Iterable[Mapping[str, Any]], context: AdmissionContext, live: Sequence[Mapping[str, Any]] = ()
 ) -> Iterator[Note]:
-    """What is assumed of the RuntimeClasses that *objects*, workloads and pods, name and *context* lacks.
+    """Yield a note for each workload or pod in *objects* whose RuntimeClass is not in *context*.
 
-    It is said first where there are *live* ones, and none of these has the class.
+    The note leads the answer if there are *live* objects and none of them uses that class.
     """
     for obj in objects:
         name = _runtime_class(obj)
@@ -145,7 +184,7 @@ def assumed_runtime_classes(
 
 
 def _runtime_class(obj: Mapping[str, Any]) -> Any:
-    """The ``runtimeClassName`` of a pod, or of the pods of a workload."""
+    """Return the ``runtimeClassName`` of a pod or of a workload's template, or None."""
     path = {"Pod": (), "CronJob": ("jobTemplate", "spec", "template", "spec")}.get(obj["kind"], ("template", "spec"))
     value: Any = obj
     for name in ("spec", *path, "runtimeClassName"):

@@ -6,12 +6,13 @@ HASH_LABEL, REVISION_LABEL = "pod-template-hash", "controller-revision-hash"
 Key = tuple[str, str, str]  # kind, namespace, name
 
 
-def workload_key(owner: Key, hashed: str, parents: Mapping[Key, Key | None]) -> Key:
-    """The workload of a pod: its *owner*, or the Deployment of that ReplicaSet, by *parents* or by its name.
+def workload_key(owner: Key, template_hash: str, parents: Mapping[Key, Key | None]) -> Key:
+    """Return the key of a pod's workload: its *owner*, or the Deployment of an owning ReplicaSet.
 
-    *hashed* is the pod's label ``pod-template-hash``, with which the name of such a ReplicaSet ends.
+    The Deployment is looked up in *parents*. Otherwise its name is the ReplicaSet's without *template_hash*, the pod's
+    ``pod-template-hash`` label.
     """
     kind, namespace, name = owner
     if kind != "ReplicaSet":
         return owner
-    return parents.get(owner) or ("Deployment", namespace, name.removesuffix(f"-{hashed}"))
+    return parents.get(owner) or ("Deployment", namespace, name.removesuffix(f"-{template_hash}"))

@@ -1,16 +1,16 @@
-"""Which of the documents of one object is the live one, and which are manifests that are applied to it.
+"""Decide which document of an object is the live version and which are manifests applied to it.
 
-The order of the files does not decide that. What a server never returned is a manifest. Where several files have an
-object as a server returned it, it is live in the snapshot, the file with the most such objects; in the others it is an
-export that was edited, which kubectl apply takes as a manifest, too. Two files that both hold Nodes and Pods are two
-snapshots, of which the later one holds where no time in them says which is newer (``outdated``).
+File order does not matter. An object that no server returned is a manifest. If several files have a server-returned
+version, the live one is in the file with the most live objects. The others are edited exports, which ``kubectl apply``
+also treats as manifests. Two files that both have Nodes and Pods are two snapshots. The later one wins unless
+timestamps show which is newer (see ``snapshot.outdated``).
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from gxsim.kube.apiserver.identity import Identity, identity
+from gxsim.kube.apiserver.kinds import Identity, identity
 from gxsim.kube.apiserver.merge import without_identity
 from gxsim.kube.apiserver.versions import in_current_version
 from gxsim.loader.files.documents import Document
@@ -18,21 +18,21 @@ from gxsim.model.base.notes import ASSUMED, Note
 
 
 def identity_of(document: Document) -> Identity | None:
-    """What tells the object of *document* from all others; None where it is none."""
+    """Return the group, kind, namespace and name of *document*, or None if it is not an object."""
     return document.identity
 
 
 def is_returned(obj: Mapping[str, Any]) -> bool:
-    """Whether an API server returned *obj*: only a server gives an object its uid and its version."""
+    """Return True if *obj* has a uid or resourceVersion, which only an API server assigns."""
     metadata = obj.get("metadata") or {}
     return bool(metadata.get("uid") or metadata.get("resourceVersion"))
 
 
 def manifests_last(documents: Sequence[Document], notes: list[Note] | None = None) -> list[Document]:
-    """*documents* in the order in which they are applied: those of the snapshot first.
+    """Return *documents* in the order of application: live objects first, then manifests.
 
-    Edited exports become the manifests that they stand for, and those that say nothing new are dropped. *notes*
-    receives a note for each file of the former.
+    Edited exports are converted to manifests, and unchanged duplicates are dropped. *notes* receives one note per file
+    with edited exports.
     """
     live = [document for document in documents if document.is_live]
     exports = _exports(live) if len({document.file for document in live}) > 1 else {}
@@ -54,14 +54,14 @@ def manifests_last(documents: Sequence[Document], notes: list[Note] | None = Non
 
 
 def is_live(value: Any) -> bool:
-    """Whether *value* is an object as a server returned it."""
+    """Return True if *value*, which may be anything, is an object that an API server returned."""
     if not isinstance(value, dict) or not isinstance(value.get("metadata"), dict):
         return False
     return isinstance(value.get("apiVersion"), str) and isinstance(value.get("kind"), str) and is_returned(value)
 
 
 def snapshot_files(documents: Iterable[Document]) -> set[str]:
-    """The files that have both Nodes and Pods among live *documents*: no label and no field selects them together."""
+    """Return the files that contain both Nodes and Pods. No filtered export would have both."""
     kinds = defaultdict[str, set[str]](set)
     for document in documents:
         kinds[document.file].add(document.value["kind"])
@@ -69,11 +69,11 @@ def snapshot_files(documents: Iterable[Document]) -> set[str]:
 
 
 def _exports(documents: Sequence[Document]) -> dict[int, Document]:
-    """The document of the snapshot for each of *documents* that repeats it, by the id of the latter."""
+    """Map the id of each document that duplicates a live object from another file to the original document."""
     counts, snapshots = Counter(document.file for document in documents), snapshot_files(documents)
 
     def rank(document: Document) -> tuple[bool, int, bool]:
-        """Of equals, as where each object has its file, the one of a folder or archive comes first."""
+        """Sort snapshots first, then larger files, then files in a folder or archive before named ones."""
         return document.file not in snapshots, -counts[document.file], document.named
 
     originals, first = dict[int, Document](), dict[Identity, Document]()
@@ -85,7 +85,7 @@ def _exports(documents: Sequence[Document]) -> dict[int, Document]:
 
 
 def as_manifest(obj: Mapping[str, Any]) -> dict[str, Any]:
-    """What *obj* says as a manifest; of a Node also its amounts, which a user may want to try."""
+    """Return *obj* without its server-set fields. A Node keeps its resources, so that users can edit them."""
     manifest = without_identity(obj)
     if obj["kind"] == "Node":
         status = obj.get("status") or {}

@@ -1,4 +1,4 @@
-"""Priorities of pods: what running ones show of missing PriorityClasses, and what new ones state wrongly."""
+"""Infer missing PriorityClasses from running pods, and check the priorities that new pods set explicitly."""
 
 from collections.abc import Collection, Iterable, Iterator
 from typing import Any
@@ -17,10 +17,10 @@ Object = dict[str, Any]
 
 
 def shown_priority_classes(objects: Collection[Object], known: Iterable[Object]) -> list[Object]:
-    """The PriorityClasses of the running pods among *objects*, where the *known* ones of the input are not all.
+    """Return the PriorityClasses that the live pods in *objects* imply, unless the *known* classes are complete.
 
-    A server writes the priority of the class into each new pod, and the global default into those without a class. A
-    class that was made anew may have another value, so that the newest pod counts.
+    Admission copies the class's value into each pod, and assigns the global default to pods without a class. A
+    recreated class may have a new value, so the newest pod wins.
     """
     names = {name_of(priority_class) for priority_class in known}
     if names >= SYSTEM_PRIORITIES.keys():
@@ -34,8 +34,8 @@ def shown_priority_classes(objects: Collection[Object], known: Iterable[Object])
         spec = _part(pod, "spec")
         name = spec.get("priorityClassName") or ""
         if name and name not in names | SYSTEM_PRIORITIES.keys() and spec.get("priority") is not None:
-            shown = {"value": spec["priority"], "preemptionPolicy": spec.get("preemptionPolicy")}
-            classes[name] = {"kind": "PriorityClass", "metadata": {"name": name}, **shown}
+            inferred = {"value": spec["priority"], "preemptionPolicy": spec.get("preemptionPolicy")}
+            classes[name] = {"kind": "PriorityClass", "metadata": {"name": name}, **inferred}
         if any(owner.get("uid") in without_class for owner in pod["metadata"].get("ownerReferences") or ()):
             default = name
     if default in classes:
@@ -44,7 +44,7 @@ def shown_priority_classes(objects: Collection[Object], known: Iterable[Object])
 
 
 def _owners_without_class(objects: Iterable[Object]) -> set[str]:
-    """The uids of the live workloads whose pod template names no PriorityClass."""
+    """Return the uids of the live workloads whose pod template names no PriorityClass."""
     owners = set()
     for obj in objects:
         template = _part(_part(obj, "spec"), "template") if obj["kind"] in WORKLOADS and is_returned(obj) else {}
@@ -54,15 +54,16 @@ def _owners_without_class(objects: Iterable[Object]) -> set[str]:
 
 
 def _part(obj: Object, name: str) -> Object:
-    """The field *name* of an object that nothing has checked yet; empty where it is absent or no object."""
+    """Return the field *name* of an unvalidated object, or {} if it is absent or not a mapping."""
     value = obj.get(name)
     return value if isinstance(value, dict) else {}
 
 
 def refusal_of_stated(obj: Object, context: AdmissionContext, *, beside_live: bool) -> Denial | None:
-    """Why admission refuses the priority or overhead that new pods of *obj* state; None where that is not known.
+    """Return why admission rejects the explicit priority or overhead of the new pods of *obj*, or None.
 
-    Manifests alone are taken to have the default PriorityClass, if there is one; a cluster *beside_live* may have it.
+    Manifests alone are assumed to include any default PriorityClass. If the input *has_snapshot*, the cluster may have
+    one that was not exported, so an uncertain rejection returns None.
     """
     spec = _spec_of_new_pods(obj)
     priority = refused_priority(spec, context)
@@ -73,7 +74,7 @@ def refusal_of_stated(obj: Object, context: AdmissionContext, *, beside_live: bo
 
 
 def _knows_class(spec: Object, context: AdmissionContext) -> bool:
-    """Whether *context* has the PriorityClass that a pod of *spec* gets, or shows that there is none."""
+    """Return True if *context* has the PriorityClass that a pod with *spec* gets, or lists all classes."""
     has_all = {name_of(priority_class) for priority_class in context.priority_classes} >= SYSTEM_PRIORITIES.keys()
     return has_all or context.priority_class(spec.get("priorityClassName") or "") is not None
 
@@ -81,34 +82,34 @@ def _knows_class(spec: Object, context: AdmissionContext) -> bool:
 def notes_on_stated_priorities(
     objects: Iterable[tuple[Document, Object]], context: AdmissionContext, *, refused: bool
 ) -> Iterator[Note]:
-    """A note on each of *objects*, Pods and workloads, whose new pods state another priority than their class gives.
+    """Yield a note for each Pod or workload whose explicit priority differs from that of its class.
 
-    An API server refuses such pods. Unless they are *refused* here too, they count with the priority of the class.
+    An API server rejects such pods. *rejected* says that gxsim does too. Otherwise it uses the class's priority.
     """
     for document, obj in objects:
         spec = _spec_of_new_pods(obj)
-        if spec and (refusal := refused_priority(spec, context)):
+        if spec and (problem := refused_priority(spec, context)):
             unless = "" if _knows_class(spec, context) else " unless a default PriorityClass has the same value"
             subject = f"priority of {subject_of(document)}"
-            reason = f"the API server would reject its pods{unless}: {refusal}"
+            reason = f"the API server would reject its pods{unless}: {problem}"
             reason += "" if refused else "; gxsim uses the computed value"
             category = ASSUMED if refused else NO_EFFECT
             yield Note(category=category, subject=subject, reason=reason, source=document.source, first=True)
 
 
 def _spec_of_new_pods(obj: Object) -> Object:
-    """The spec of the pods that *obj* asks for; empty for a pod that was admitted, and for what a controller made."""
+    """Return the spec of the pods that *obj* will create, or {} for an admitted pod or a controller-owned object."""
     spec = _part(obj, "spec")
     if obj["metadata"].get("ownerReferences") and obj["kind"] in ("Pod", "ReplicaSet", "Job"):
         return {}
     if obj["kind"] == "Pod":
         return {} if is_returned(obj) or _part(obj, "status").get("phase") else spec
-    run = _part(_part(spec, "jobTemplate"), "spec") if obj["kind"] == "CronJob" else spec
-    return _part(_part(run, "template"), "spec")
+    owner_spec = _part(_part(spec, "jobTemplate"), "spec") if obj["kind"] == "CronJob" else spec
+    return _part(_part(owner_spec, "template"), "spec")
 
 
 def notes_on_priorities(cluster: Cluster) -> Iterator[Note]:
-    """A note for each PriorityClass of new pods whose value nothing in the input shows."""
+    """Yield a note for each PriorityClass of new pods whose value the input does not reveal."""
     known = {priority_class.name for priority_class in cluster.priority_classes}
     templates = [
         (workload.template, workload.source)
@@ -125,5 +126,5 @@ def notes_on_priorities(cluster: Cluster) -> Iterator[Note]:
 
 
 def _is_unresolved(template: PodTemplate) -> bool:
-    """Whether *template* names a class, and admission found no priority for it."""
+    """Return True if *template* names a PriorityClass for which admission found no value."""
     return bool(template.priority_class_name) and (template.manifest.get("spec") or {}).get("priority") is None

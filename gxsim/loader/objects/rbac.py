@@ -1,4 +1,4 @@
-"""Roles and bindings into nouns, when a question needs them; and those that every cluster has."""
+"""Convert RBAC roles and bindings on demand, and load the bootstrap policy that every cluster has."""
 
 import json
 from collections.abc import Iterable, Mapping
@@ -17,9 +17,9 @@ from gxsim.loader.objects.precedence import is_returned
 from gxsim.model.base.notes import LEFT_OUT, Note
 from gxsim.model.k8s.rbac import ACCOUNT, BUILT_IN, RBAC_KINDS, ROLE_KINDS, Binding, Lines, Role, Rule, Subject, Written
 
-# What kube-apiserver creates at its start (kubernetes plugin/pkg/auth/authorizer/rbac/bootstrappolicy), one object a
-# line, as recorded in tests/truth/admission/rbac/bootstrap.json.gz, less what OpenShift's fork adds
-# (docs/permissions.md); aggregated roles are there without their rules.
+# The objects that kube-apiserver creates at start-up (kubernetes plugin/pkg/auth/authorizer/rbac/bootstrappolicy), one
+# per line. They come from tests/truth/admission/rbac/bootstrap.json.gz, without the additions of OpenShift's fork
+# (docs/concepts/network-policies.md). Aggregated roles have no rules here.
 BOOTSTRAP_POLICY = Path(__file__).with_name("bootstrap_policy.jsonl")
 BOOTSTRAP_VERSION = "1.36"
 
@@ -55,7 +55,7 @@ class _Binding(Fields):
 
 
 def roles_and_bindings(objects: Iterable[Written]) -> tuple[list[Role | Binding], list[Note]]:
-    """The roles and bindings among *objects*, and a note for each that cannot be read."""
+    """Convert the roles and bindings among *objects*. Also return a note for each that cannot be read."""
     result, notes = [], []
     for obj, lines in objects:
         if obj["kind"] not in RBAC_KINDS or kind_of(obj) is None:
@@ -72,24 +72,24 @@ def roles_and_bindings(objects: Iterable[Written]) -> tuple[list[Role | Binding]
 
 @cache
 def bootstrap_policy() -> tuple[Role | Binding, ...]:
-    """The roles and bindings that an API server creates by itself."""
+    """Return the roles and bindings that an API server creates at start-up."""
     return tuple(_read(json.loads(line), None) for line in BOOTSTRAP_POLICY.read_text(encoding="utf-8").splitlines())
 
 
 def _read(obj: Mapping[str, Any], lines: Lines | None) -> Role | Binding:
     kind = obj["kind"]
-    read: _Role | _Binding = fields_of(_Role, obj) if kind in ROLE_KINDS else fields_of(_Binding, obj)
-    name, namespace = read.metadata.name, namespace_of(obj) if KINDS[kind].namespaced else ""
-    named: dict[str, Any] = {"kind": kind, "name": name, "namespace": namespace, "is_live": is_returned(obj)}
-    named["source"] = lines.source if lines else BUILT_IN
-    if isinstance(read, _Binding):
-        subjects = tuple(dict.fromkeys(_subject(subject, namespace) for subject in read.subjects or ()))
-        return Binding(**named, role_kind=read.role_ref.kind, role_name=read.role_ref.name, subjects=subjects)
-    selectors = read.aggregation_rule.cluster_role_selectors if read.aggregation_rule else None
+    parsed: _Role | _Binding = fields_of(_Role, obj) if kind in ROLE_KINDS else fields_of(_Binding, obj)
+    name, namespace = parsed.metadata.name, namespace_of(obj) if KINDS[kind].namespaced else ""
+    common: dict[str, Any] = {"kind": kind, "name": name, "namespace": namespace, "is_live": is_returned(obj)}
+    common["source"] = lines.source if lines else BUILT_IN
+    if isinstance(parsed, _Binding):
+        subjects = tuple(dict.fromkeys(_subject(subject, namespace) for subject in parsed.subjects or ()))
+        return Binding(**common, role_kind=parsed.role_ref.kind, role_name=parsed.role_ref.name, subjects=subjects)
+    selectors = parsed.aggregation_rule.cluster_role_selectors if parsed.aggregation_rule else None
     return Role(
-        **named,
-        rules=tuple(_rule(rule, name, index, lines) for index, rule in enumerate(read.rules or ())),
-        labels={key: str(value) for key, value in (read.metadata.labels or {}).items()},
+        **common,
+        rules=tuple(_rule(rule, name, index, lines) for index, rule in enumerate(parsed.rules or ())),
+        labels={key: str(value) for key, value in (parsed.metadata.labels or {}).items()},
         aggregates=tuple(filter(None, map(label_selector, selectors or ()))),
     )
 
@@ -108,5 +108,5 @@ def _rule(rule: _Rule, role: str, index: int, lines: Lines | None) -> Rule:
 
 
 def _subject(subject: _Reference, namespace: str) -> Subject:
-    """The subject of a binding in *namespace*, which is also that of a ServiceAccount that names none."""
+    """Convert a binding's subject. A ServiceAccount without a namespace gets the binding's *namespace*."""
     return Subject(subject.kind, subject.name, (subject.namespace or namespace) if subject.kind == ACCOUNT else "")

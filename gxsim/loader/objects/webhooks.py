@@ -1,4 +1,4 @@
-"""Validating- and MutatingWebhookConfigurations into Webhooks, and what is assumed or not modelled of them."""
+"""Convert validating and mutating webhook configurations, and note what is assumed or not simulated."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import astuple, dataclass, replace
@@ -22,7 +22,7 @@ DECISIONS = "the decisions and mutations of its webhooks"
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """What a client asks of the API server, in version v1 of *group*."""
+    """A request to version v1 of the API ``group``."""
 
     operation: str
     resource: str
@@ -31,7 +31,7 @@ class Request:
 
 
 NEW_POD = Request("CREATE", "pods")
-UNFOLLOWED = {  # other requests of a run, which gxsim lets pass whether or not their webhook answers
+UNFOLLOWED = {  # other requests in a run; gxsim admits them even while their webhook is down
     "evictions": Request("CREATE", "pods", "eviction"),
     "pod deletions": Request("DELETE", "pods"),
     "pod bindings": Request("CREATE", "pods", "binding"),
@@ -39,14 +39,14 @@ UNFOLLOWED = {  # other requests of a run, which gxsim lets pass whether or not 
     "new ReplicaSets": Request("CREATE", "replicasets", group="apps"),
     "new Jobs": Request("CREATE", "jobs", group="batch"),
 }
-RULE_WORDS = frozenset(  # all that decides whether a rule matches one of them
+RULE_WORDS = frozenset(  # every word that can make a rule match one of these requests
     ("*", "v1", "Namespaced", "Cluster", *chain.from_iterable(map(astuple, (NEW_POD, *UNFOLLOWED.values()))))
 )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Configuration:
-    """One object of the input; ``closed`` are its webhooks with ``failurePolicy: Fail``."""
+    """A webhook configuration. ``closed`` holds its webhooks with ``failurePolicy: Fail``."""
 
     kind: str
     name: str
@@ -59,29 +59,29 @@ class Configuration:
 
 
 def is_configuration(obj: Mapping[str, Any]) -> bool:
-    """Whether *obj* configures admission webhooks."""
+    """Return True if *obj* is a ValidatingWebhookConfiguration or MutatingWebhookConfiguration."""
     return obj["kind"] in WEBHOOK_KINDS and str(obj.get("apiVersion") or GROUP).partition("/")[0] == GROUP
 
 
 def configuration(obj: Mapping[str, Any], source: str) -> Configuration:
-    """The Configuration that *obj* is; raises ValueError where a field has another shape."""
-    read = fields_of(kubernetes.WebhookConfiguration, obj)
+    """Convert a webhook configuration. Raises ValueError for a malformed field."""
+    parsed = fields_of(kubernetes.WebhookConfiguration, obj)
     policy, timeout_s = BETA_DEFAULTS if obj.get("apiVersion") == f"{GROUP}/v1beta1" else DEFAULTS
-    closed = tuple(hook for hook in read.webhooks or () if (hook.failure_policy or policy) == "Fail")
-    name = read.metadata.name
+    closed = tuple(hook for hook in parsed.webhooks or () if (hook.failure_policy or policy) == "Fail")
+    name = parsed.metadata.name
     return Configuration(kind=obj["kind"], name=name, closed=closed, default_timeout_s=timeout_s, source=source)
 
 
 def with_webhooks(cluster: Cluster, configurations: Iterable[Configuration], declared: Collection[str]) -> Cluster:
-    """*cluster* with the webhooks whose loss refuses pods, in the order in which they are called, and notes on all.
+    """Return *cluster* with the webhooks whose outage blocks pod creation, in call order, and notes on all webhooks.
 
-    *declared* are the namespaces whose Namespace objects the input has.
+    *declared* names the namespaces that have a Namespace object in the input.
     """
     webhooks, unmodelled, assumed = list[Webhook](), list[Unmodelled](), list[Note]()
-    for given in sorted(configurations, key=lambda given: (WEBHOOK_KINDS.index(given.kind), given.name)):
-        unmodelled += _unmodelled(given)
-        for hook in (hook for hook in given.closed if _is_called(hook, NEW_POD)):
-            webhook = _webhook(given, hook)
+    for config in sorted(configurations, key=lambda config: (WEBHOOK_KINDS.index(config.kind), config.name)):
+        unmodelled += _unmodelled(config)
+        for hook in (hook for hook in config.closed if _is_called(hook, NEW_POD)):
+            webhook = _webhook(config, hook)
             if webhook is None:
                 assumptions = ["assumed available because it is called by URL"]
             elif unknown := _unknown_pods(cluster, webhook.service):
@@ -91,7 +91,7 @@ def with_webhooks(cluster: Cluster, configurations: Iterable[Configuration], dec
                 assumptions = list(_assumed_matches(hook, webhook, cluster.namespaces.keys() - declared))
             subject = f"webhook {hook.name}"
             assumed += (
-                Note(category=ASSUMED, subject=subject, reason=reason, source=given.source, about=ABOUT_SERVICES)
+                Note(category=ASSUMED, subject=subject, reason=reason, source=config.source, about=ABOUT_SERVICES)
                 for reason in assumptions
             )
     return replace(
@@ -102,34 +102,34 @@ def with_webhooks(cluster: Cluster, configurations: Iterable[Configuration], dec
     )
 
 
-def _webhook(given: Configuration, hook: kubernetes.Webhook) -> Webhook | None:
-    """The Webhook that *hook* is; None where it names no Service."""
+def _webhook(config: Configuration, hook: kubernetes.Webhook) -> Webhook | None:
+    """Convert *hook*, or return None if it is called by URL and not through a Service."""
     service = hook.client_config.service
     if service is None:
         return None
     return Webhook(
-        kind=given.kind,
-        configuration=given.name,
+        kind=config.kind,
+        configuration=config.name,
         name=hook.name,
         service=f"{service.namespace}/{service.name}",
         port=service.port,
         path=service.path,
-        timeout_s=hook.timeout_seconds or given.default_timeout_s,
+        timeout_s=hook.timeout_seconds or config.default_timeout_s,
         namespace_selector=label_selector(hook.namespace_selector) or LabelSelector(),
         object_selector=label_selector(hook.object_selector) or LabelSelector(),
-        source=given.source,
+        source=config.source,
     )
 
 
-def _unmodelled(given: Configuration) -> Iterator[Unmodelled]:
-    yield given.unmodelled(DECISIONS)
-    requests = [name for name, asked in UNFOLLOWED.items() if any(_is_called(hook, asked) for hook in given.closed)]
+def _unmodelled(config: Configuration) -> Iterator[Unmodelled]:
+    yield config.unmodelled(DECISIONS)
+    requests = [name for name, asked in UNFOLLOWED.items() if any(_is_called(hook, asked) for hook in config.closed)]
     if requests:
-        yield given.unmodelled(f"rejection of {listed(requests)} while its webhook is down", ABOUT_SERVICES)
+        yield config.unmodelled(f"rejection of {listed(requests)} while its webhook is down", ABOUT_SERVICES)
 
 
 def _is_called(hook: kubernetes.Webhook, request: Request) -> bool:
-    """Whether a rule of *hook* matches *request*, which is about an object in a namespace.
+    """Return True if a rule of *hook* matches the namespaced *request*.
 
     Source: Matcher in k8s.io/apiserver pkg/admission/plugin/webhook/predicates/rules/rules.go.
     """
@@ -151,7 +151,7 @@ def _has(values: Collection[str] | None, value: str) -> bool:
 
 
 def _unknown_pods(cluster: Cluster, key: str) -> str:
-    """Why the input does not tell whether the Service *key* answers; empty where it does."""
+    """Return why the input cannot show whether the Service *key* is up, or "" if it can."""
     service = next((service for service in cluster.services if service.key == key), None)
     if service is None:
         return "is not in the input"
@@ -161,7 +161,7 @@ def _unknown_pods(cluster: Cluster, key: str) -> str:
 
 
 def _assumed_matches(hook: kubernetes.Webhook, webhook: Webhook, undeclared: Collection[str]) -> Iterator[str]:
-    """What is assumed of which pods *webhook* matches; of *undeclared* namespaces the input has only the names."""
+    """Yield the assumptions about which pods *webhook* matches. The labels of *undeclared* namespaces are unknown."""
     if hook.match_conditions:
         yield "its matchConditions are assumed to match every pod"
     keys = sorted({requirement.key for requirement in webhook.namespace_selector.requirements} - {NAMESPACE_LABEL})

@@ -1,4 +1,4 @@
-"""What Helm needs to know of the cluster: the version of Kubernetes, and the APIs that it serves."""
+"""Determine Helm's ``.Capabilities``: the cluster's Kubernetes version and the APIs that it serves."""
 
 import re
 from collections.abc import Iterable, Sequence
@@ -90,31 +90,31 @@ def detect_capabilities(documents: Sequence[Document], api_versions: frozenset[s
 
 
 def kube_version_of(documents: Sequence[Document]) -> str:
-    """The version that a Model among *documents* names, else the newest server or node; empty where none does."""
-    found = list[tuple[int, int, int]]()
-    for one in (one for one in documents if one.kind in ("Model", "Node")):
-        with suppress(*READ_ERRORS):  # named where the object itself is read
-            if one.kind == "Model":
-                rank, version = 2, one.value["spec"]["kubernetes"]
+    """Return the Model's Kubernetes version, or else that of the newest control-plane node or node, or ""."""
+    versions = list[tuple[int, int, int]]()
+    for document in (document for document in documents if document.kind in ("Model", "Node")):
+        with suppress(*READ_ERRORS):  # reported when the object is parsed
+            if document.kind == "Model":
+                rank, version = 2, document.value["spec"]["kubernetes"]
             else:
-                rank = any(role in (one.value["metadata"].get("labels") or ()) for role in ROLES)
-                version = one.value["status"]["nodeInfo"]["kubeletVersion"]
+                rank = any(role in (document.value["metadata"].get("labels") or ()) for role in ROLES)
+                version = document.value["status"]["nodeInfo"]["kubeletVersion"]
             release = Release.parse(str(version))
-            found.append((rank, release.minor, release.patch))
-    return "v1.{}.{}".format(*max(found)[1:]) if found else ""
+            versions.append((rank, release.minor, release.patch))
+    return "v1.{}.{}".format(*max(versions)[1:]) if versions else ""
 
 
 def refusing_constraint(problem: str) -> str:
-    """The ``kubeVersion`` of a chart, if Helm's *problem* is that this excludes the version."""
+    """Return the chart's ``kubeVersion`` constraint if Helm's error *problem* is about it, otherwise ""."""
     return match[1] if (match := _REFUSAL.search(problem)) else ""
 
 
 def versions_near(constraint: str) -> list[str]:
-    """The versions at and beside the bounds of *constraint*, newest first; Helm tells which it allows."""
+    """Return candidate versions at and next to the bounds of *constraint*, newest first, to try with Helm."""
     bounds = [
         (int(minor), int(patch or 0)) for minor, patch in re.findall(r"(?<![\d.])1\.(\d+)(?:\.(\d+))?", constraint)
     ]
-    near = {one for minor, patch in bounds for one in ((minor + 1, 0), (minor, patch), (max(minor - 1, 0), 0))}
+    near = {version for minor, patch in bounds for version in ((minor + 1, 0), (minor, patch), (max(minor - 1, 0), 0))}
     return [f"v1.{minor}.{patch}" for minor, patch in sorted(near, reverse=True)]
 
 

@@ -1,4 +1,4 @@
-"""Stand-ins for what a repository lacks and only its author knows: values of charts, secrets, variables."""
+"""Supply placeholders for what a repository lacks: required chart values, secret files and ``${VARIABLES}``."""
 
 import json
 import os
@@ -16,9 +16,9 @@ from gxsim.loader.render.template_values import Action, actions_of
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note
 
 ValuePath = tuple[str, ...]
-ABOUT_STAND_INS = "stand-ins"  # on which even the answer rests that a change has no effect
+ABOUT_STAND_INS = "stand-ins"  # topic of notes that are shown even if a change has no effect
 
-# By the end of the name of a field or value. Two replicas are the fewest on which rules that keep them apart show.
+# Keyed by the suffix of a field name. Two replicas are the minimum that exercises anti-affinity and spread rules.
 STAND_INS = {
     r"replicas|replicacount": "2",
     r"port|count|available|surge|seconds|threshold": "1",
@@ -26,37 +26,37 @@ STAND_INS = {
     r"memory": "128Mi",
     r"storage|size": "1Gi",
 }
-FREE_TEXT = ("annotations", "args", "command", "data", "env", "image", "stringData")  # where a server takes ${NAME}
-DECRYPTING = ("ksops", "SopsSecretGenerator")  # kinds of plugins of kustomize that need a key
+FREE_TEXT = ("annotations", "args", "command", "data", "env", "image", "stringData")  # fields in which ${NAME} is valid
+DECRYPTING = ("ksops", "SopsSecretGenerator")  # kustomize plugins that need a decryption key
 
-# What helm 3 and 4 say of `required` and `fail`, of a value below one that is missing, and of values.schema.json.
+# Helm 3 and 4 errors for `required` and `fail`, a missing parent value, and values.schema.json.
 _FAILED = re.compile(r"execution error at \((?P<file>[^:()]+):(?P<line>\d+):\d+\): (?P<message>.*?)(?: Use --debug|$)")
 _NIL = re.compile(r"(?P<file>[^\s:\"]+):\d+:\d+:? executing \"[^\"]*\" at <\$?\.Values\.(?P<path>[\w.]+)>: nil pointer")
 _EMPTY = re.compile(
     r"(?P<file>[^\s:\"]+):(?P<line>\d+):\d+:? executing \"[^\"]*\" at <[^>]*>: "
     r"(?:invalid value; expected string|wrong type for value; expected string; got interface|nil pointer)"
 )
-# Bitnami's common chart, which on an upgrade reads passwords from the cluster (common.validations.values.single.empty).
+# Bitnami's common chart reads passwords from the cluster on upgrade (common.validations.values.single.empty).
 _UPGRADE_PASSWORD = re.compile(r"'([\w.-]+)' must not be empty, please add '--set ")
 _SECRET = re.compile(r"passw|secret|token|credential|key\b|b64enc", re.IGNORECASE)
 _NOT_IN_SCHEMA = re.compile(r"- at '([\w/-]*)': missing propert\w+ ((?:'[\w-]+',? ?)+)|- (\S+): ([\w-]+) is required")
 _QUOTED = re.compile(r"\"(?:\\.|[^\"\\])*\"")
-_SWITCH = re.compile(r"(enabled?|create)$", re.IGNORECASE)  # where it is missing it is off, which is no secret
+_SWITCH = re.compile(r"(enabled?|create)$", re.IGNORECASE)  # a missing switch means off and needs no placeholder
 
 
 def stand_in(field: str, otherwise: str = "stand-in") -> str:
-    """A text that the *field* of this name takes."""
+    """Return a valid placeholder value for the field named *field*, or *otherwise* if any text will do."""
     return next((text for end, text in STAND_INS.items() if re.search(f"({end})$", field.lower())), otherwise)
 
 
-def stand_in_note(subject: str, taken: str, remedy: str = "") -> Note:
-    """That *subject* is missing, and what is *taken* for it."""
-    reason = f"not provided; assumed {taken}" + (f"; set it with {remedy}" if remedy else "")
+def stand_in_note(subject: str, assumed: str, remedy: str = "") -> Note:
+    """Build the note that *subject* is missing and *assumed* is used. *remedy* is the option that sets it."""
+    reason = f"not provided; assumed {assumed}" + (f"; set it with {remedy}" if remedy else "")
     return doubt(subject, reason)
 
 
 def doubt(subject: str, reason: str) -> Note:
-    """An assumption that is said first, also where a change has no effect."""
+    """Build an assumption note that leads the answer, even if a change has no effect."""
     return Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_STAND_INS, first=True)
 
 
@@ -64,13 +64,16 @@ def doubt(subject: str, reason: str) -> Note:
 
 
 def required_values(problem: str, files: Sequence[Path], folder: Path, chart: str) -> list[ValuePath]:
-    """The values that helm's *problem* with the *chart* of *files* in *folder* asks for; empty for other problems."""
+    """Return the value paths that Helm's error *problem* asks for, or [] for any other error.
+
+    *files* are those of the *chart* in *folder*.
+    """
     if _NOT_IN_SCHEMA.search(problem):
         return [*_required_by_schemas(problem, chart)]
     failed = _FAILED.search(problem) or _NIL.search(problem) or _EMPTY.search(problem)
     if failed is None:
         return []
-    subcharts = tuple(re.findall(r"/charts/([^/]+)", failed["file"]))  # by their aliases
+    subcharts = tuple(re.findall(r"/charts/([^/]+)", failed["file"]))  # aliases
     template = "/templates/" + failed["file"].rpartition("/templates/")[2]
     paths: list[str] = _UPGRADE_PASSWORD.findall(problem)
     for name, text in templates_of(files, folder):
@@ -89,7 +92,7 @@ def required_values(problem: str, files: Sequence[Path], folder: Path, chart: st
 
 
 def _asked_by(action: Action) -> list[str]:
-    """The values for which *action* may stop the rendering: the one it requires, or those that lead to its ``fail``."""
+    """Return the values whose absence can make *action* fail: the argument of ``required``, or guards of ``fail``."""
     words = set(re.findall(r"(?<![\w.$])\w+", _QUOTED.sub("", action.text)))
     if "required" in words:
         return action.values[:1]
@@ -97,7 +100,7 @@ def _asked_by(action: Action) -> list[str]:
 
 
 def _secrets_in(template: str, line: int, path: str) -> list[str]:
-    """The values in a *line* of *template*, or that at *path*, if the line is about a secret."""
+    """Return *path*, or else the values used on *line* of *template*, if that line concerns a secret."""
     text = "".join(template.split("\n")[line - 1 : line])
     if not _SECRET.search(text) and not re.search(r"^kind: *Secret\b", template, re.MULTILINE):
         return []
@@ -105,16 +108,17 @@ def _secrets_in(template: str, line: int, path: str) -> list[str]:
 
 
 def _required_by_schemas(problem: str, chart: str) -> Iterator[ValuePath]:
-    """The values that *problem* lists below the name of *chart*, or of a subchart."""
+    """Yield the value paths that schema errors in *problem* report missing, for *chart* and its subcharts."""
     parts = re.split(r"([\w-]+): (?=- )", problem)
     for owner, text in zip(parts[1::2], parts[2::2], strict=True):
-        for above, names, earlier, one in _NOT_IN_SCHEMA.findall(text):
-            steps = [*[owner] * (owner != chart), *re.split(r"[/.]", above or earlier.replace("(root)", ""))]
-            yield from ((*filter(None, steps), name) for name in re.findall(r"[\w-]+", names or one))
+        prefix = [owner] if owner != chart else []
+        for pointer, names, dotted, single_name in _NOT_IN_SCHEMA.findall(text):
+            steps = [*prefix, *re.split(r"[/.]", pointer or dotted.replace("(root)", ""))]
+            yield from ((*filter(None, steps), name) for name in re.findall(r"[\w-]+", names or single_name))
 
 
 def templates_of(files: Sequence[Path], folder: Path) -> Iterator[tuple[str, str]]:
-    """Name and text of each template, also in packed subcharts."""
+    """Yield the name and text of each chart template, including those in packed subcharts."""
     for file in files:
         if file.suffix == ".tgz":
             with suppress(tarfile.TarError, OSError, EOFError), tarfile.open(file) as archive:
@@ -126,11 +130,11 @@ def templates_of(files: Sequence[Path], folder: Path) -> Iterator[tuple[str, str
 
 
 def values_text(paths: Sequence[ValuePath]) -> str:
-    """A file of values with a stand-in at each of *paths*."""
+    """Return the text of a values file with a placeholder at each of *paths*."""
     values = dict[str, Any]()
-    for *above, name in paths:
+    for *parents, name in paths:
         inner = values
-        for step in above:
+        for step in parents:
             if not isinstance(inner.get(step), dict):
                 inner[step] = {}
             inner = inner[step]
@@ -143,7 +147,7 @@ def values_text(paths: Sequence[ValuePath]) -> str:
 
 
 def missing_secrets(file: Path, content: Mapping[str, Any]) -> list[Path]:
-    """What the generators of the kustomization in *file* read and is not there: files of Secrets, and env files."""
+    """Return the missing secret files and env files that the generators of the kustomization *file* read."""
     names = [
         name.rpartition("=")[2]
         for key, fields in (("secretGenerator", ("env", "envs", "files")), ("configMapGenerator", ("env", "envs")))
@@ -160,7 +164,7 @@ def _listed(value: Any, kind: type) -> list[Any]:
 
 
 def copy_below(top: Path, files: Sequence[Path], empty: Sequence[Path]) -> None:
-    """Copy *files* to their whole paths below *top*, and make those that are to be *empty*."""
+    """Copy *files* into *top* under their absolute paths, and create the *empty* files there."""
     for file in (*files, *empty):
         copy = path_below(top, file)
         copy.parent.mkdir(parents=True, exist_ok=True)
@@ -171,7 +175,7 @@ def copy_below(top: Path, files: Sequence[Path], empty: Sequence[Path]) -> None:
 
 
 def path_below(top: Path, path: Path) -> Path:
-    """Where ``copy_below`` puts *path*."""
+    """Return the location at which ``copy_below`` puts *path*."""
     return top.joinpath(*Path(os.path.abspath(path)).parts[1:])
 
 
@@ -181,20 +185,28 @@ def path_below(top: Path, path: Path) -> Path:
 def missing_variables(
     documents: Sequence[Document], notes: Sequence[Note], other: Sequence[Document]
 ) -> dict[str, str]:
-    """A stand-in for each ``${NAME}`` of those *documents* that their *notes* leave out, by what stands in the braces.
+    """Return a placeholder for each ``${...}`` in the *documents* that *notes* list as left out.
 
-    That is the default of ``${NAME:=default}``, else what the field is in the *other* side, else one that it takes.
+    The keys are the text in the braces. The value is the default in ``${NAME:=default}``, or else the field's value on
+    the *other* side of the diff, or else a generic placeholder.
     """
     subjects = {note.subject for note in notes if note.category == LEFT_OUT}
-    found = dict[str, str]()
-    for document in (one for one in documents if subjects and not one.is_live and subject_of(one) in subjects):
-        alike = (one.value for one in other if one.kind == document.kind and identity_of(one) == identity_of(document))
-        for inner, text in _variables("", document.value, [None, *alike][-1]):
-            found.setdefault(inner, text)
-    return found
+    placeholders = dict[str, str]()
+    for document in (
+        document for document in documents if subjects and not document.is_live and subject_of(document) in subjects
+    ):
+        counterparts = (
+            candidate.value
+            for candidate in other
+            if candidate.kind == document.kind and identity_of(candidate) == identity_of(document)
+        )
+        for inner, text in _variables("", document.value, [None, *counterparts][-1]):
+            placeholders.setdefault(inner, text)
+    return placeholders
 
 
 def _variables(field: str, value: Any, other: Any) -> Iterator[tuple[str, str]]:
+    """Yield the name and placeholder of each variable in *value*. *other* is the same field on the other side."""
     if isinstance(value, dict):
         for name in (name for name in value if name not in FREE_TEXT):
             yield from _variables(str(name), value[name], other.get(name) if isinstance(other, dict) else None)

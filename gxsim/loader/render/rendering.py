@@ -1,4 +1,4 @@
-"""Kustomizations and charts in the folders of an input, rendered by the user's own tools."""
+"""Render the kustomizations and Helm charts in the input folders with the user's own tools."""
 
 import json
 import os
@@ -52,7 +52,7 @@ from gxsim.model.k8s.release import LATEST_PATCH
 
 MISSING_TOOL = "which is not on the PATH"
 _OUTSIDE = "is not in or below"  # kustomize api/internal/loader/loadrestrictions.go
-_PLUGINS = ("generators", "transformers", "validators")  # fields of a kustomization whose files name further files
+_PLUGINS = ("generators", "transformers", "validators")  # kustomization fields whose files reference further files
 _ORIGIN = "config.kubernetes.io/origin"  # kustomize api/internal/utils/annotations.go
 _DATED_NAME = re.compile(r"^ {1,4}name:(.*\{\{.*(?:\.Release\.Revision|\bnow\b).*)", re.MULTILINE)
 _LOOKUP = re.compile(r'\blookup\s+"')
@@ -61,26 +61,28 @@ _SOURCE = re.compile(r"^---\n# Source: [^/\n]+/(.+)\n", re.MULTILINE)  # helm pk
 
 
 class ChartRelease(NamedTuple):
-    """The *namespace* and *name* that a *chart* is installed under; without a chart, each that has no other."""
+    """The release ``namespace`` and ``name`` of a ``chart``. An empty ``chart`` is the default for all charts."""
 
     chart: str = ""
     namespace: str = ""
     name: str = ""
 
     def __str__(self) -> str:
-        return f"{self.chart}=" * bool(self.chart) + self.namespace + f"/{self.name}" * bool(self.name)
+        chart = f"{self.chart}=" if self.chart else ""
+        name = f"/{self.name}" if self.name else ""
+        return f"{chart}{self.namespace}{name}"
 
 
 @dataclass(slots=True, kw_only=True)
 class Rendered:
-    """An object as a tool printed it, and the *source* that the tool names for it."""
+    """An object printed by Helm or kustomize, and the ``source`` file that the tool attributes it to."""
 
     value: dict[str, Any]
     source: Path
 
     @property
     def identity(self) -> tuple[str, str, str]:
-        """Kind, namespace and name."""
+        """The kind, namespace and name."""
         metadata = self.value.get("metadata")
         metadata = metadata if isinstance(metadata, dict) else {}
         return str(self.value.get("kind")), str(metadata.get("namespace") or ""), str(metadata.get("name"))
@@ -88,13 +90,12 @@ class Rendered:
 
 @dataclass(slots=True, kw_only=True)
 class Rendering:
-    """The *objects* of the kustomization or chart in *folder*, which lies in the folder that was *given*.
+    """One chart or kustomization in ``folder``, within the input folder ``given``, and its rendered ``objects``.
 
-    *files* are all that it is made of. A *chart* is installed as *release* in *namespace*, which its user may have
-    *named*; all are empty for a kustomization.
-    *number* tells the renderings of one input apart, which may share their sources.
-    *missing_values* of a chart have stand-ins; *notes* name these, and those for files.
-    Charts are rendered for *kube_version*, else for Helm's default, and for the APIs of *capabilities*.
+    ``files`` are all of its source files. ``number`` distinguishes the renderings of one input, which may share
+    sources. ``chart``, ``release`` and ``namespace`` are empty for a kustomization. ``named`` is the user's release
+    setting, if any. ``missing_values`` got placeholders, which ``notes`` list. Charts are rendered for ``capabilities``
+    and ``kube_version``, or Helm's default if that is empty.
     """
 
     given: Path
@@ -109,50 +110,58 @@ class Rendering:
     kube_version: str = ""
     capabilities: Capabilities = UNKNOWN_CLUSTER
     is_upgrade: bool = False
-    is_upgrade_unknown: bool = False  # only an install could be rendered, and the templates tell the two apart
+    # only an install could be rendered, and the templates distinguish it from an upgrade
+    is_upgrade_unknown: bool = False
     objects: list[Rendered] = field(default_factory=list)
     missing_values: list[ValuePath] = field(default_factory=list)
     notes: list[Note] = field(default_factory=list)
 
     @property
     def place(self) -> tuple[Path, str]:
-        """What it has in common with its counterpart on the other side of a change."""
+        """The relative folder and chart name, which identify the counterpart on the other side of a diff."""
         return self.folder.relative_to(self.given), self.chart
 
     @property
     def runs_helm(self) -> bool:
-        """Whether it is a chart, or a kustomization with charts."""
+        """True for a chart, or for a kustomization with ``helmCharts``."""
         return bool(self.release) or any(_charts_in(file) for file in self.files if file.name in KUSTOMIZATIONS)
 
     def name_of(self, source: Path) -> str:
-        """What the text is called that *source* is rendered to; its lines are not those of the file."""
-        return f"{source} (rendered{f' {self.number}' if self.number > 1 else ''})"
+        """Return the name for the rendered output of *source*.
+
+        It is marked because its lines differ from the file's.
+        """
+        suffix = f" {self.number}" if self.number > 1 else ""
+        return f"{source} (rendered{suffix})"
 
     def render(self) -> list[Rendered]:
-        """The objects as the tool prints them now. Raises ScenarioError."""
-        objects_of, known = _of_chart if self.release else _of_kustomization, self.kube_version
+        """Run the tool and return the objects. Raises ScenarioError.
+
+        If a chart's ``kubeVersion`` excludes the cluster's version, retry with one that it allows and add a note.
+        """
+        render_objects, cluster_version = _of_chart if self.release else _of_kustomization, self.kube_version
         try:
-            return [*objects_of(self)]
+            return [*render_objects(self)]
         except ScenarioError as error:
-            refusal, constraint = error, refusing_constraint(str(error))
+            first_error, constraint = error, refusing_constraint(str(error))
         for self.kube_version in versions_near(constraint):
             try:
-                objects = [*objects_of(self)]
+                objects = [*render_objects(self)]
             except ScenarioError as error:
                 if refusing_constraint(str(error)):
                     continue
                 raise
             subject = f"Kubernetes version for {f'chart {self.chart}' if self.chart else 'helmCharts'}"
             reason = f"assumed {self.kube_version} to satisfy kubeVersion {constraint}"
-            if known:
-                own = known.removesuffix(f".{LATEST_PATCH}")
+            if cluster_version:
+                shown_version = cluster_version.removesuffix(f".{LATEST_PATCH}")
                 self.notes.append(
-                    doubt(subject, f"{reason}; Helm would reject the chart on this cluster, which runs {own}")
+                    doubt(subject, f"{reason}; Helm would reject the chart on this cluster, which runs {shown_version}")
                 )
             else:
                 self.notes.append(Note(category=ASSUMED, subject=subject, reason=reason))
             return objects
-        raise refusal
+        raise first_error
 
 
 def renderings_of(
@@ -164,69 +173,74 @@ def renderings_of(
 ) -> list[Rendering]:
     """Render the kustomizations and charts in *paths*. Raises ScenarioError.
 
-    Charts get the files of *values*. A chart that *is_installed* already is rendered as an upgrade.
+    Charts get the *values* files. A chart for which *is_installed* returns True is rendered as an upgrade.
     """
-    found = list[Rendering]()
+    renderings = list[Rendering]()
     for given in (Path(path) for path in paths if Path(path).is_dir()):
-        makers = dict[tuple[str, str, str], Path]()
+        producers = dict[tuple[str, str, str], Path]()
         for folder, files in _roots(given).items():
-            if any(folder.resolve() == other.folder.resolve() for other in found):
+            if any(folder.resolve() == other.folder.resolve() for other in renderings):
                 continue
-            one = Rendering(given=given, folder=folder, files=files, number=len(found) + 1, capabilities=capabilities)
-            one.kube_version = capabilities.kube_version
+            rendering = Rendering(
+                given=given, folder=folder, files=files, number=len(renderings) + 1, capabilities=capabilities
+            )
+            rendering.kube_version = capabilities.kube_version
             if not _kustomization_in(folder):
-                one.chart, one.values = str(mapping_in(folder / CHART).get("name") or folder.name), values
-                one.named = _release_among(releases, one)
-                _, one.namespace, name = one.named or ChartRelease()
-                one.release = name or _release(folder)
-                one.files += values
-                one.is_upgrade = is_installed(one)
+                rendering.chart, rendering.values = str(mapping_in(folder / CHART).get("name") or folder.name), values
+                rendering.named = _release_among(releases, rendering)
+                _, rendering.namespace, name = rendering.named or ChartRelease()
+                rendering.release = name or _release(folder)
+                rendering.files += values
+                rendering.is_upgrade = is_installed(rendering)
                 if mapping_in(folder / CHART).get("type") == "library":
-                    found.append(one)
+                    renderings.append(rendering)
                     continue
             elif _is_component(folder) and folder != given:
                 file, reason = str(files[0]), "a Component that no kustomization uses"
-                one.notes.append(Note(category=NO_EFFECT, subject=file, reason=reason, files=(file,)))
-                found.append(one)
+                rendering.notes.append(Note(category=NO_EFFECT, subject=file, reason=reason, files=(file,)))
+                renderings.append(rendering)
                 continue
-            one.objects = one.render()
-            for made in one.objects:
-                other = makers.setdefault(made.identity, folder)
-                if other != folder and made.identity[0] in ("Deployment", "StatefulSet", "DaemonSet"):
-                    what = f"{other} and {folder} both produce {made.identity[0]} {made.identity[2]}"
+            rendering.objects = rendering.render()
+            for rendered in rendering.objects:
+                other = producers.setdefault(rendered.identity, folder)
+                if other != folder and rendered.identity[0] in ("Deployment", "StatefulSet", "DaemonSet"):
+                    what = f"{other} and {folder} both produce {rendered.identity[0]} {rendered.identity[2]}"
                     raise ScenarioError(str(given), f"{what}; pass only the one for this cluster")
-            found.append(one)
-    return found
+            renderings.append(rendering)
+    return renderings
 
 
 def folder_meant(path: str | Path) -> str | Path:
-    """The folder of a kustomization or chart that *path* names by its first file; else *path*."""
+    """Return the parent folder if *path* is a kustomization file or Chart.yaml, otherwise *path*."""
     return Path(path).parent if Path(path).name in (*KUSTOMIZATIONS, CHART) and Path(path).is_file() else path
 
 
 def files_to_render(paths: Sequence[str | Path]) -> dict[Path, list[Path]]:
-    """The files of each kustomization and chart in *paths*, by its folder."""
+    """Return the source files of each kustomization and chart in *paths*, by folder."""
     return {folder: files for path in paths if Path(path).is_dir() for folder, files in _roots(Path(path)).items()}
 
 
 def check_tools(paths: Sequence[str | Path], values: Sequence[Path]) -> None:
-    """Raise ScenarioError where *paths* need a tool that is missing, with the command to run instead."""
+    """Raise ScenarioError, with the command to run by hand, if *paths* need a tool that is not installed."""
     for folder in files_to_render(paths):
         _command(folder, values)
 
 
 def substitute_of(renderings: Sequence[Rendering]) -> Substitute:
-    """What is read in place of the files of *renderings*."""
+    """Build the override that makes the loader read the rendered objects instead of their source files."""
     texts = dict[Path, list[Text]]()
-    for one in renderings:
-        texts.setdefault(one.given, []).extend(
-            Text(one.name_of(made.source), _text_of(made.value), named=False) for made in one.objects
+    for rendering in renderings:
+        texts.setdefault(rendering.given, []).extend(
+            Text(rendering.name_of(rendered.source), _text_of(rendered.value), named=False)
+            for rendered in rendering.objects
         )
-    return Substitute(frozenset(path.resolve() for one in renderings for path in (one.folder, *one.files)), texts)
+    return Substitute(
+        frozenset(path.resolve() for rendering in renderings for path in (rendering.folder, *rendering.files)), texts
+    )
 
 
 def _text_of(value: dict[str, Any]) -> bytes:
-    """*value* as JSON; with a variable as YAML, in which ``${REPLICAS}`` becomes a number once it is replaced."""
+    """Serialise *value* as JSON, or as YAML if it has a variable, so that ``${REPLICAS}`` can become a number."""
     text = json.dumps(value, default=str)
     if "${" not in text:
         return text.encode()
@@ -236,19 +250,19 @@ def _text_of(value: dict[str, Any]) -> bytes:
 
 
 def _roots(given: Path) -> dict[Path, list[Path]]:
-    """The files of each kustomization and chart in *given* that is no part of another."""
-    found = dict[Path, list[Path]]()
-    for name, below, _ in os.walk(given):
+    """Return the files of each chart and kustomization in *given* that needs rendering and that no other includes."""
+    files_by_folder = dict[Path, list[Path]]()
+    for name, subfolders, _ in os.walk(given):
         folder = Path(name)
-        below[:] = sorted(one for one in below if not one.startswith("."))
+        subfolders[:] = sorted(subfolder for subfolder in subfolders if not subfolder.startswith("."))
         if file := _kustomization_in(folder):
-            found[folder] = _files_of(file, [])
-            below.clear()
+            files_by_folder[folder] = _files_of(file, [])
+            subfolders.clear()
         elif (folder / CHART).is_file():
-            found[folder] = chart_files(folder)
-            below.clear()
-    parts = {path.resolve() for files in found.values() for path in files[1:]}
-    roots = {folder: files for folder, files in found.items() if files[0].resolve() not in parts}
+            files_by_folder[folder] = chart_files(folder)
+            subfolders.clear()
+    included = {path.resolve() for files in files_by_folder.values() for path in files[1:]}
+    roots = {folder: files for folder, files in files_by_folder.items() if files[0].resolve() not in included}
     return {folder: files for folder, files in roots.items() if _is_component(folder) or not _is_plain(folder)}
 
 
@@ -262,7 +276,7 @@ def _kustomization_in(folder: Path) -> Path | None:
 
 
 def _files_of(kustomization: Path, files: list[Path]) -> list[Path]:
-    """*files* with a *kustomization* and every file that it names, also through other kustomizations."""
+    """Append *kustomization* and every file that it references, recursively, to *files*, and return that list."""
     files.append(kustomization)
     content = mapping_in(kustomization)
     for key, value in content.items():
@@ -273,18 +287,16 @@ def _files_of(kustomization: Path, files: list[Path]) -> list[Path]:
                 _files_of(inner, files)
             elif os.path.isfile(path) and path not in files:
                 files.append(path)
-                named = (
-                    kustomization.parent / one.rpartition("=")[2]
-                    for one in _words(key in _PLUGINS and mapping_in(path))
-                )
-                files += [Path(os.path.normpath(one)) for one in named if os.path.isfile(one)]
+                plugin_words = _words(mapping_in(path)) if key in _PLUGINS else ()
+                referenced = (kustomization.parent / text.rpartition("=")[2] for text in plugin_words)
+                files += [Path(os.path.normpath(file)) for file in referenced if os.path.isfile(file)]
     for chart in _charts_in(kustomization):
         files += [file for file in chart_files(chart) if file not in files]
     return files
 
 
 def _charts_in(kustomization: Path) -> list[Path]:
-    """The folders in which *kustomization* looks for its ``helmCharts``, and into which it pulls those that it lacks.
+    """Return the folders in which kustomize looks for each of the ``helmCharts``, or into which it pulls them.
 
     Source: absChartHome in kustomize api/internal/builtins/HelmChartInflationGenerator.go.
     """
@@ -306,41 +318,42 @@ def _words(value: Any) -> Iterator[str]:
 
 
 def _is_plain(folder: Path) -> bool:
-    """Whether a kustomization only lists the manifests of its *folder*, so that it needs no tool."""
+    """Return True if the kustomization in *folder* only lists the manifests there, so it needs no tool."""
     file = _kustomization_in(folder)
     if file is None or (content := mapping_in(file)).keys() - {"apiVersion", "kind", "metadata", "resources"}:
         return False
-    there = {path for path in folder.rglob("*") if path.suffix in SUFFIXES} - {file}
+    present = {path for path in folder.rglob("*") if path.suffix in SUFFIXES} - {file}
     listed = {folder / name for name in _words(content.get("resources"))}
-    return listed == there or (listed <= there and not _kustomize())
+    return listed == present or (listed <= present and not _kustomize())
 
 
 def _kustomize() -> list[str]:
-    """The command that builds a kustomization; empty where there is none."""
+    """Return the installed command that builds a kustomization, or []."""
     return next((words for words in (["kustomize", "build"], ["kubectl", "kustomize"]) if shutil.which(words[0])), [])
 
 
 def _release(folder: Path) -> str:
-    """The chart's name; without one that can be a release's, the default of ``helm template``."""
+    """Return the chart's name if it is a valid release name, otherwise the default of ``helm template``."""
     name = str(mapping_in(folder / CHART).get("name") or "").lower()
     return name if re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,51}[a-z0-9])?", name) else "release-name"
 
 
 def _release_among(releases: Sequence[ChartRelease], chart: Rendering) -> ChartRelease | None:
-    """The one of *releases* that names the folder of *chart*, else its name, else no chart."""
+    """Return the release setting for *chart*: by folder, or else by name, or else the default, or None."""
     folder = chart.folder.resolve()
-    fitting = [one for one in releases if Path(one.chart).parts and folder.match(one.chart)]
-    fitting += [one for name in (chart.chart, "") for one in releases if one.chart == name]
-    return next(iter(fitting), None)
+    matching = [release for release in releases if Path(release.chart).parts and folder.match(release.chart)]
+    matching += [release for name in (chart.chart, "") for release in releases if release.chart == name]
+    return next(iter(matching), None)
 
 
 def _command(folder: Path, values: Sequence[Path] = (), release: str = "", namespace: str = "") -> list[str]:
-    """The command that renders *folder*, up to its path. Raises ScenarioError."""
+    """Return the command that renders *folder*, without the path. Raises ScenarioError if the tool is missing."""
     if _kustomization_in(folder):
         tool, command = "kustomize or kubectl", _kustomize() or ["kubectl", "kustomize"]
     else:
         options = [word for file in values for word in ("--values", str(file))]
-        options += ["--namespace", namespace] * bool(namespace)
+        if namespace:
+            options += ["--namespace", namespace]
         tool, command = "helm", ["helm", "template", *options, release or _release(folder)]
     if not shutil.which(command[0]):
         instead = f"render both sides and compare the two files: {shlex.join([*command, str(folder)])} > new.yaml"
@@ -348,64 +361,67 @@ def _command(folder: Path, values: Sequence[Path] = (), release: str = "", names
     return command
 
 
-def _of_kustomization(one: Rendering) -> Iterator[Rendered]:
-    folder, command = one.folder, _command(one.folder) + ["--enable-helm"] * one.runs_helm
-    if one.runs_helm and not shutil.which("helm"):
+def _of_kustomization(rendering: Rendering) -> Iterator[Rendered]:
+    """Build a kustomization and yield its objects with their source files. Raises ScenarioError."""
+    folder, command = rendering.folder, _command(rendering.folder)
+    if rendering.runs_helm:
+        command.append("--enable-helm")
+    if rendering.runs_helm and not shutil.which("helm"):
         raise ScenarioError(str(folder), f"helmCharts requires helm, {MISSING_TOOL}; install it")
     with TemporaryDirectory(prefix="gxsim-") as temporary:
-        # A kustomization around the user's asks for the origins, so that no file of theirs is written to.
-        around = Path(temporary).resolve() / "around"
-        around.mkdir()
-        built = _with_stand_ins(one, around.parent / "copy")
-        content = {"resources": [os.path.relpath(built, around)], "buildMetadata": ["originAnnotations"]}
-        (around / KUSTOMIZATIONS[0]).write_text(json.dumps(content))
-        printed = _built(one, command, around, built)
+        # A wrapper kustomization requests the origin annotations, so the user's files stay untouched.
+        wrapper = Path(temporary).resolve() / "around"
+        wrapper.mkdir()
+        built = _with_stand_ins(rendering, wrapper.parent / "copy")
+        content = {"resources": [os.path.relpath(built, wrapper)], "buildMetadata": ["originAnnotations"]}
+        (wrapper / KUSTOMIZATIONS[0]).write_text(json.dumps(content))
+        printed = _built(rendering, command, wrapper, built)
     for value in _objects(printed, folder):
         metadata = value.get("metadata", {})
         origin = (metadata.get("annotations") or {}).pop(_ORIGIN, "")
         if not metadata.get("annotations"):
             metadata.pop("annotations", None)
-        named = next(_objects(origin, folder), {})
-        path = named.get("path") or named.get("configuredIn")
+        origin_fields = next(_objects(origin, folder), {})
+        path = origin_fields.get("path") or origin_fields.get("configuredIn")
         source = _kustomization_in(folder) or folder
-        if path and "repo" not in named:
-            source = Path(os.path.normpath(folder / os.path.relpath(around / path, built)))
+        if path and "repo" not in origin_fields:
+            source = Path(os.path.normpath(folder / os.path.relpath(wrapper / path, built)))
         yield Rendered(value=value, source=source)
 
 
-def _built(one: Rendering, command: Sequence[str], around: Path, folder: Path) -> str:
-    """What *command* prints of the kustomization *around* that in *folder*, else of this one."""
+def _built(rendering: Rendering, command: Sequence[str], wrapper: Path, folder: Path) -> str:
+    """Return the output of building the *wrapper* kustomization. If that fails, build *folder* directly."""
     try:
-        return _printed([*command, str(around)], one.folder)
+        return _printed([*command, str(wrapper)], rendering.folder)
     except ScenarioError as error:
         if _OUTSIDE in str(error) and "--load-restrictor" not in command:
             reason = "reads files outside its folder, so it was built with --load-restrictor LoadRestrictionsNone"
-            one.notes.append(Note(category=ASSUMED, subject="a kustomization", reason=reason))
-            return _built(one, [*command, "--load-restrictor", "LoadRestrictionsNone"], around, folder)
-    # Says what is wrong in the user's terms, or works with a version that has no origins.
-    return _printed([*command, str(folder)], one.folder)
+            rendering.notes.append(Note(category=ASSUMED, subject="a kustomization", reason=reason))
+            return _built(rendering, [*command, "--load-restrictor", "LoadRestrictionsNone"], wrapper, folder)
+    # This gives errors with the user's paths, and works with versions that lack origin annotations.
+    return _printed([*command, str(folder)], rendering.folder)
 
 
-def _with_stand_ins(one: Rendering, top: Path) -> Path:
-    """The folder to build: that of *one*, or a copy below *top* that needs neither missing secrets nor a key.
+def _with_stand_ins(rendering: Rendering, top: Path) -> Path:
+    """Return the folder to build: the original, or a copy in *top* that needs no missing secrets or keys.
 
-    One with charts is always copied, as kustomize pulls them into its folder.
+    A kustomization with charts is always copied, because kustomize pulls them into its folder.
     """
-    contents = {file: mapping_in(file) for file in one.files if file.name in KUSTOMIZATIONS}
+    contents = {file: mapping_in(file) for file in rendering.files if file.name in KUSTOMIZATIONS}
     missing = [path for file, content in contents.items() for path in missing_secrets(file, content)]
     plugins = {
         file: names
         for file, content in contents.items()
         if (names := [name for name in _words(content.get("generators")) if _decrypts(file.parent / name)])
     }
-    if not missing and not plugins and not one.runs_helm:
-        return one.folder.resolve()
-    copy_below(top, one.files, missing)
-    one.notes += [stand_in_note(f"file {path.name}", "empty") for path in missing]
+    if not missing and not plugins and not rendering.runs_helm:
+        return rendering.folder.resolve()
+    copy_below(top, rendering.files, missing)
+    rendering.notes += [stand_in_note(f"file {path.name}", "empty") for path in missing]
     for file in (file for file in contents if _charts_in(file)):
         for chart in (chart for chart in _charts_in(file) if (chart / CHART).is_file()):
             with_dependencies(chart, path_below(top, chart))
-        settings = {"kubeVersion": one.kube_version, "apiVersions": _resolve_api_versions(one)}
+        settings = {"kubeVersion": rendering.kube_version, "apiVersions": _resolve_api_versions(rendering)}
         if defaults := {name: value for name, value in settings.items() if value}:
             charts = [defaults | chart for chart in entries_in(file, "helmCharts")]
             contents[file] = contents[file] | {"helmCharts": charts}
@@ -413,8 +429,8 @@ def _with_stand_ins(one: Rendering, top: Path) -> Path:
     for file, names in plugins.items():
         others = [name for name in _words(contents[file]["generators"]) if name not in names]
         path_below(top, file).write_text(json.dumps(contents[file] | {"generators": others}, default=str))
-        one.notes += [stand_in_note(f"key for the Secrets of {name}", "unnecessary") for name in names]
-    return path_below(top, one.folder)
+        rendering.notes += [stand_in_note(f"key for the Secrets of {name}", "unnecessary") for name in names]
+    return path_below(top, rendering.folder)
 
 
 def _decrypts(generator: Path) -> bool:
@@ -438,17 +454,17 @@ def _resolve_api_versions(rendering: Rendering) -> list[str]:
 
 
 def _chart_text(chart: Rendering) -> str:
-    """What helm prints of *chart*, which gets a stand-in for each value that it requires and lacks."""
+    """Return the output of ``helm template``, retrying with a placeholder for each missing required value."""
     with TemporaryDirectory(prefix="gxsim-") as temporary:
         file = Path(temporary) / "values.json"
         folder = os.path.abspath(with_dependencies(chart.folder, Path(temporary) / "chart"))
-        cluster = ["--kube-version", chart.kube_version] * bool(chart.kube_version)
+        cluster = ["--kube-version", chart.kube_version] if chart.kube_version else []
         cluster += [word for api in _resolve_api_versions(chart) for word in ("--api-versions", api)]
         if chart.is_upgrade:
             cluster.append("--is-upgrade")
         while True:
             file.write_text(values_text(chart.missing_values))
-            values = [*chart.values, *[file] * bool(chart.missing_values)]
+            values = [*chart.values, file] if chart.missing_values else [*chart.values]
             *command, release = _command(chart.folder, values, chart.release, chart.namespace)
             try:
                 return _printed([*command, *cluster, release, folder], chart.folder)
@@ -470,17 +486,18 @@ def _chart_text(chart: Rendering) -> str:
 
 
 def _lacks(chart: Rendering, path: ValuePath) -> bool:
-    """Whether the last file of values of *chart* that has *path* leaves it empty, or none has it."""
+    """Return True if the value at *path* is absent, null or "" after applying the chart's values files."""
     for file in (*reversed(chart.values), chart.folder / VALUES):
-        above: Any = mapping_in(file) if file.is_file() and file.read_bytes().strip() else None
+        parent: Any = mapping_in(file) if file.is_file() and file.read_bytes().strip() else None
         for step in path[:-1]:
-            above = above.get(step) if isinstance(above, dict) else None
-        if isinstance(above, dict) and path[-1] in above:
-            return above[path[-1]] in (None, "")
+            parent = parent.get(step) if isinstance(parent, dict) else None
+        if isinstance(parent, dict) and path[-1] in parent:
+            return parent[path[-1]] in (None, "")
     return True
 
 
 def _of_chart(chart: Rendering) -> Iterator[Rendered]:
+    """Render a chart and yield its objects with their template files. Raises ScenarioError."""
     try:
         output = _chart_text(chart)
     except ScenarioError as error:
@@ -502,6 +519,7 @@ def _of_chart(chart: Rendering) -> Iterator[Rendered]:
 
 
 def _printed(command: Sequence[str], folder: Path) -> str:
+    """Run *command* and return its standard output. Raises ScenarioError about *folder* if it fails."""
     try:
         done = subprocess.run(
             command, stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", errors="replace", check=False
@@ -523,31 +541,39 @@ def _objects(text: str, folder: Path) -> Iterator[dict[str, Any]]:
 
 
 def remove_chance(old: Sequence[Rendering], new: Sequence[Rendering]) -> None:
-    """Give the charts of *new* the texts of *old* wherever two renderings of *old* differ: passwords, times, checksums.
+    """Copy values from *old* into *new* wherever rendering *old* twice differs: passwords, times and checksums.
 
-    *old* has to be rendered first: a time that differs from that of *new* then differs in a further rendering, too.
+    Render *old* before *new*. A time that differs between them then also differs in the second rendering of *old*.
     """
-    for before, after in ((one, other) for one in old for other in new if one.objects and one.runs_helm):
+    for before, after in (
+        (rendering, other) for rendering in old for other in new if rendering.objects and rendering.runs_helm
+    ):
         if (before.chart, before.release) != (after.chart, after.release) or not (
             before.chart or before.place == after.place
         ):
             continue
-        again, by_place = _by_place(before.render(), before), _by_place(after.objects, after)
-        by_identity = {made.identity: made for made in after.objects}
-        for place, first in _by_place(before.objects, before).items():
-            if second := again.get(place):
-                same = by_identity.get(first.identity) if first.identity == second.identity else by_place.get(place)
-                if same:
-                    same.value = _without_chance(first.value, second.value, same.value)
-                if same and first.identity[0] == "Job" and (first.identity != second.identity or _is_dated(same)):
-                    first.value, same.value = _named_anew(first.value), _named_anew(same.value)
+        rerendered, by_position = _by_place(before.render(), before), _by_place(after.objects, after)
+        by_identity = {rendered.identity: rendered for rendered in after.objects}
+        for position, first in _by_place(before.objects, before).items():
+            if second := rerendered.get(position):
+                counterpart = (
+                    by_identity.get(first.identity) if first.identity == second.identity else by_position.get(position)
+                )
+                if counterpart:
+                    counterpart.value = _without_chance(first.value, second.value, counterpart.value)
+                if (
+                    counterpart
+                    and first.identity[0] == "Job"
+                    and (first.identity != second.identity or _is_dated(counterpart))
+                ):
+                    first.value, counterpart.value = _named_anew(first.value), _named_anew(counterpart.value)
 
 
-def _is_dated(made: Rendered) -> bool:
-    """Whether the name of *made* fits one in its template that has the number of the release or the time in it."""
-    names = _DATED_NAME.findall(made.source.read_text("utf-8", "replace")) if made.source.is_file() else []
+def _is_dated(rendered: Rendered) -> bool:
+    """Return True if the object's name matches a name in its template that uses the release revision or the time."""
+    names = _DATED_NAME.findall(rendered.source.read_text("utf-8", "replace")) if rendered.source.is_file() else []
     patterns = (".*".join(map(re.escape, re.split(r"\{\{.*?\}\}", name.strip().strip("\"'")))) for name in names)
-    return any(re.fullmatch(pattern, made.identity[2]) for pattern in patterns)
+    return any(re.fullmatch(pattern, rendered.identity[2]) for pattern in patterns)
 
 
 def _named_anew(value: dict[str, Any]) -> dict[str, Any]:
@@ -558,16 +584,17 @@ def _named_anew(value: dict[str, Any]) -> dict[str, Any]:
 
 
 def _by_place(objects: Sequence[Rendered], chart: Rendering) -> dict[tuple[Path, str, int], Rendered]:
-    """*objects* by template, kind and number: their names may depend on chance."""
-    counts, found = Counter[tuple[Path, str]](), {}
-    for made in objects:
-        key = (Path(os.path.relpath(made.source, chart.folder)), made.identity[0])
+    """Index *objects* by template, kind and ordinal, because their names may be random."""
+    counts, by_position = Counter[tuple[Path, str]](), {}
+    for rendered in objects:
+        key = (Path(os.path.relpath(rendered.source, chart.folder)), rendered.identity[0])
         counts[key] += 1
-        found[(*key, counts[key])] = made
-    return found
+        by_position[(*key, counts[key])] = rendered
+    return by_position
 
 
 def _without_chance(first: Any, second: Any, new: Any) -> Any:
+    """Return *new* with the value from *first* wherever *first* and *second* differ."""
     if first == second or not type(first) is type(second) is type(new):
         return new
     if isinstance(new, dict):

@@ -1,4 +1,4 @@
-"""The dependencies of a chart: those in other folders (``file://``) are taken from there, not from their archives."""
+"""Resolve chart dependencies. Local ones (``file://``) are taken from their folders, not from their archives."""
 
 import os
 import re
@@ -14,7 +14,7 @@ _LOCAL = "file://"  # helm.sh/docs/helm/helm_dependency
 
 
 class Dependency(NamedTuple):
-    """An entry of ``dependencies``; *locked* is the version in the lock file."""
+    """An entry of ``dependencies``. ``locked`` is the version in the lock file."""
 
     name: str
     alias: str
@@ -24,23 +24,23 @@ class Dependency(NamedTuple):
 
 
 def mapping_in(file: Path) -> dict[str, Any]:
-    """The first mapping in *file*. Raises ScenarioError."""
+    """Return the first mapping in *file*, or {}. Raises ScenarioError."""
     return next((document.value for document in read([file]) if isinstance(document.value, dict)), {})
 
 
 def file_of_dependencies(chart: Path) -> Path:
-    """The file that lists the dependencies of *chart*; charts of apiVersion v1 have one for that."""
+    """Return the file that lists the dependencies: requirements.yaml in apiVersion v1, otherwise Chart.yaml."""
     return chart / "requirements.yaml" if (chart / "requirements.yaml").is_file() else chart / CHART
 
 
 def entries_in(file: Path, key: str = "dependencies") -> list[dict[str, Any]]:
-    """The mappings that *file* lists under *key*; none where it is missing or empty."""
+    """Return the mappings that *file* lists under *key*, or [] if the file is missing or empty."""
     entries = mapping_in(file).get(key) if file.is_file() and file.read_bytes().strip() else None
     return [entry for entry in entries if isinstance(entry, dict)] if isinstance(entries, list) else []
 
 
 def dependencies_of(chart: Path) -> list[Dependency]:
-    """What the chart in the folder *chart* depends on. Raises ScenarioError."""
+    """Return the dependencies of the chart in the folder *chart*. Raises ScenarioError."""
     file = file_of_dependencies(chart)
     locked = {str(entry.get("name")): str(entry.get("version")) for entry in entries_in(file.with_suffix(".lock"))}
     fields = ([str(entry.get(key) or "") for key in Dependency._fields[:-1]] for entry in entries_in(file))
@@ -48,71 +48,79 @@ def dependencies_of(chart: Path) -> list[Dependency]:
 
 
 def archives_of(chart: Path, name: str) -> list[Path]:
-    """The archives of the dependency *name* in *chart*, of any version."""
+    """Return the archives of the dependency *name* in *chart*, in any version."""
     pattern = re.compile(rf"{re.escape(name)}-v?\d+(\.\d+)*([-+].*)?\.tgz")
     return [file for file in sorted((chart / SUBCHARTS).glob("*.tgz")) if pattern.fullmatch(file.name)]
 
 
 def local_dependencies(chart: Path) -> dict[Dependency, Path]:
-    """The folder of each dependency of *chart* that names one which is there."""
-    named = (one for one in dependencies_of(chart) if one.repository.startswith(_LOCAL))
-    folders = {one: Path(os.path.normpath(chart / one.repository.removeprefix(_LOCAL))) for one in named}
-    return {one: folder for one, folder in folders.items() if (folder / CHART).is_file()}
+    """Map each ``file://`` dependency of *chart* to its folder, if that holds a chart."""
+    named = (dependency for dependency in dependencies_of(chart) if dependency.repository.startswith(_LOCAL))
+    folders = {
+        dependency: Path(os.path.normpath(chart / dependency.repository.removeprefix(_LOCAL))) for dependency in named
+    }
+    return {dependency: folder for dependency, folder in folders.items() if (folder / CHART).is_file()}
 
 
-def chart_files(chart: Path, above: tuple[Path, ...] = ()) -> list[Path]:
-    """The files that *chart* is made of, its own first; *above* are the charts that depend on it."""
-    if chart.resolve() in above:
+def chart_files(chart: Path, ancestors: tuple[Path, ...] = ()) -> list[Path]:
+    """Return the files of *chart*, then those of its local dependencies. *ancestors* guards against cycles."""
+    if chart.resolve() in ancestors:
         return []
     files = sorted(path for path in chart.rglob("*") if path.is_file() and ".git" not in path.relative_to(chart).parts)
     for owner in (chart, *_unpacked(chart)):
-        for one, folder in local_dependencies(owner).items():
-            replaced = archives_of(owner, one.name)
-            files = [file for file in files if file not in replaced] + chart_files(folder, (*above, chart.resolve()))
+        for dependency, folder in local_dependencies(owner).items():
+            replaced = archives_of(owner, dependency.name)
+            files = [file for file in files if file not in replaced] + chart_files(
+                folder, (*ancestors, chart.resolve())
+            )
     return [*dict.fromkeys(files)]
 
 
 def _unpacked(chart: Path) -> Iterator[Path]:
-    """The subcharts that are folders in *chart*, at any depth."""
+    """Yield the unpacked subcharts of *chart*, at any depth."""
     for file in sorted(chart.glob(f"{SUBCHARTS}/*/{CHART}")):
         yield file.parent
         yield from _unpacked(file.parent)
 
 
 def with_dependencies(chart: Path, copy: Path) -> Path:
-    """The folder to render: *chart*, or if it depends on other folders its *copy*, which is made and holds these."""
+    """Return the folder to render: *chart*, or a new *copy* that includes its local dependencies if it has any."""
     if not any(map(local_dependencies, (chart, *_unpacked(chart)))):
         return chart
     _copy(chart, copy, ())
     return copy
 
 
-def _copy(chart: Path, copy: Path, above: tuple[Path, ...]) -> None:
-    if chart.resolve() in above:
+def _copy(chart: Path, copy: Path, ancestors: tuple[Path, ...]) -> None:
+    """Copy *chart* to *copy*, replacing the archives of local dependencies with their folders."""
+    if chart.resolve() in ancestors:
         return
     local = local_dependencies(chart)
     inner = {folder.resolve(): folder.name for folder in _unpacked(chart) if folder.parent.parent == chart}
-    replaced = {file.name for one in local for file in archives_of(chart, one.name)} | {*inner.values()}
+    replaced = {file.name for dependency in local for file in archives_of(chart, dependency.name)} | {*inner.values()}
 
     def left_out(folder: str, names: list[str]) -> set[str]:
         broken = {name for name in names if not Path(folder, name).exists()}
         return {".git", *broken, *(replaced if Path(folder) == chart / SUBCHARTS else ())}
 
     shutil.copytree(chart, copy, ignore=left_out, copy_function=shutil.copyfile, dirs_exist_ok=True)
-    names = {one.name for one in local}
+    names = {dependency.name for dependency in local}
     folders = [folder for folder, name in inner.items() if name not in names] + [*map(Path.resolve, local.values())]
-    for number, folder in enumerate(dict.fromkeys(folders)):  # Helm knows a subchart by its Chart.yaml
+    # Helm identifies a subchart by its Chart.yaml, not its folder
+    for number, folder in enumerate(dict.fromkeys(folders)):
         _copy(
             folder,
             copy / SUBCHARTS / inner.get(folder, f"{folder.name.lstrip('._')}-{number}"),
-            (*above, chart.resolve()),
+            (*ancestors, chart.resolve()),
         )
 
 
 def template_file(chart: Path, name: str) -> Path:
-    """The file that Helm calls *name* in *chart*; the Chart.yaml around it for one in an archive."""
+    """Return the source file of the template that Helm calls *name*, or the enclosing Chart.yaml if it is packed."""
     if match := re.fullmatch(rf"{SUBCHARTS}/([^/]+)/(.+)", name):
-        folders = {one.alias or one.name: folder for one, folder in local_dependencies(chart).items()}
+        folders = {
+            dependency.alias or dependency.name: folder for dependency, folder in local_dependencies(chart).items()
+        }
         folder = folders.get(match[1], chart / SUBCHARTS / match[1])
         if (folder / CHART).is_file():
             return template_file(folder, match[2])

@@ -1,6 +1,6 @@
-"""Which values of a chart the actions of a template use, also through ``with`` and variables.
+"""Find the chart values that each action of a template uses, including through ``with`` and variables.
 
-The scopes are those of Go's text/template (pkg.go.dev/text/template, "Actions" and "Variables").
+Scoping follows Go's text/template (pkg.go.dev/text/template, "Actions" and "Variables").
 """
 
 import re
@@ -9,18 +9,18 @@ from typing import NamedTuple
 
 _ACTION = re.compile(r"\{\{-?\s*(.*?)\s*-?\}\}", re.DOTALL)
 _TEXT = r"\"(?:\\.|[^\"\\])*\"|`[^`]*`"
-# A text, which is passed over; index with its keys; or a variable, the dot or a field of either.
+# `index` with its keys; a string literal, which is skipped; or a variable, the dot or a field of either.
 _OPERAND = re.compile(
     rf"index +(?P<base>[$.][\w.]*)(?P<keys>(?: +\"[\w-]+\")+)|{_TEXT}|(?<![\w)])(?P<chain>[$.][\w.]*)"
 )
-_GROUPED = re.compile(r"\(([$.][\w.]*)\)(?=\.)")  # (.Values.a).b, which does not fail where a is missing
+_GROUPED = re.compile(r"\(([$.][\w.]*)\)(?=\.)")  # (.Values.a).b, which tolerates a missing a
 _DECLARATION = re.compile(r"(\$\w+) *:?= *(.*)", re.DOTALL)
 _KEYWORD = re.compile(r"(else\b)? *(if|with|range|define|block|end)?\b *(.*)", re.DOTALL)
 _VALUES = ".Values."
 
 
 class Action(NamedTuple):
-    """An action of a template: the *values* that it uses, and those of the *conditions* around it, innermost first."""
+    """One ``{{ }}`` action: the ``values`` it uses, and those of its enclosing ``conditions``, innermost first."""
 
     line: int
     text: str
@@ -29,12 +29,12 @@ class Action(NamedTuple):
 
 
 class _Block(NamedTuple):
-    dot: str | None  # what the dot is within, as a chain of fields from the top; None if not known
+    dot: str | None  # the dot in this block, as a field chain from the root; None if unknown
     conditions: list[str]
 
 
 def actions_of(template: str) -> Iterator[Action]:
-    """The actions of *template* in their order; values are written as ``auth.key``."""
+    """Yield the actions of *template* in order. Values are dotted paths such as ``auth.key``."""
     blocks, variables = [_Block("", [])], dict[str, str | None]({"$": ""})
     line, counted = 1, 0
     for match in _ACTION.finditer(template):
@@ -56,13 +56,13 @@ def actions_of(template: str) -> Iterator[Action]:
             blocks.append(_Block(dot, [*(ended.conditions if ended else ()), *values]))
 
 
-def _chains(pipeline: str, meanings: Mapping[str, str | None]) -> Iterator[str | None]:
-    """Each operand of *pipeline* as a chain of fields from the top, by the *meanings* of the dot and of variables."""
+def _chains(pipeline: str, bindings: Mapping[str, str | None]) -> Iterator[str | None]:
+    """Yield each operand as a field chain from the root, or None if unknown. *bindings* resolves dot and variables."""
     while _GROUPED.search(pipeline):
         pipeline = _GROUPED.sub(r"\1", pipeline)
     for operand in _OPERAND.finditer(pipeline):
         if written := operand["base"] or operand["chain"]:
             head, *fields = written.split(".")
-            start = meanings.get(head or ".")
+            start = bindings.get(head or ".")
             steps = [*filter(None, fields), *re.findall(r"[\w-]+", operand["keys"] or "")]
             yield None if start is None else start + "".join(f".{step}" for step in steps)

@@ -1,4 +1,4 @@
-"""The Scenarios that a Scenario builds on by its field ``base``."""
+"""Resolve the chain of Scenarios that a Scenario extends through ``base``."""
 
 import os
 from collections.abc import Iterable
@@ -14,7 +14,7 @@ from gxsim.model.spec.scenario import Scenario
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Layer:
-    """A Scenario or one of its bases; ``is_bundled`` says that the name of a bundled scenario leads to it."""
+    """A Scenario or one of its bases. ``is_bundled`` is True if it was reached through a bundled scenario's name."""
 
     document: Document
     scenario: Scenario
@@ -27,16 +27,16 @@ class Layer:
 
     @property
     def paths(self) -> list[str]:
-        """The files and folders that describe its cluster, as it states them."""
+        """The files and folders that describe its cluster, as written."""
         scenario = self.scenario
         single = (scenario.model, scenario.placement, scenario.scheduler)
         return [*scenario.manifests, *scenario.overlays, *scenario.patches, *filter(None, single)]
 
 
 def layers_of(document: Document, digests: dict[str, str] | None = None) -> list[Layer]:
-    """The Scenario in *document* after its bases, the one without a base first; *digests* receives their files.
+    """Return the Scenario in *document* and its bases, root first. *digests* receives the hashes of their files.
 
-    Raises ScenarioError for a base that is not there or no Scenario, and for bases that form a cycle.
+    Raises ScenarioError if a base is missing, is not a Scenario, or forms a cycle.
     """
     layers = [Layer(document=document, scenario=read_kind(document, "Scenario"))]
     while (last := layers[-1]).scenario.base:
@@ -47,26 +47,26 @@ def layers_of(document: Document, digests: dict[str, str] | None = None) -> list
         with named_in(last.document, "base"):
             base = read_one(file, digests)
         if base.kind != "Scenario":
-            found = f"a {base.kind}" if base.kind else "none"
-            raise last.document.error(("spec", "base"), f"expected a Scenario, but {file} contains {found}")
+            actual = f"a {base.kind}" if base.kind else "none"
+            raise last.document.error(("spec", "base"), f"expected a Scenario, but {file} contains {actual}")
         scenario = read_kind(base, "Scenario")
         layers.append(Layer(document=base, scenario=scenario, is_bundled=is_bundled or last.is_bundled))
     return layers[::-1]
 
 
 def has_manifests(layers: Iterable[Layer]) -> bool:
-    """Whether a Scenario, by its *layers*, names a cluster itself, and needs none from ``-f``."""
+    """Return True if any layer lists manifests, so that the Scenario needs no cluster from ``-f``."""
     return any(layer.scenario.manifests for layer in layers)
 
 
 def _file_of_base(layer: Layer) -> tuple[Path, bool]:
-    """The file that the base of *layer* means, and whether that is by the name of a bundled scenario."""
+    """Return the file of the layer's base, and whether it is bundled. Raises ScenarioError."""
     name, names = layer.scenario.base, [CLUSTER, *scenario_names()]
     file = layer.folder / name
     if file.is_file():
         return file, False
     if name in names:
-        copy = layer.folder / f"{file.name}.yaml"  # so that an edited or earlier copy of them builds on itself
+        copy = layer.folder / f"{file.name}.yaml"  # a local copy of the bundled scenarios builds on itself
         is_copy = (layer.folder / f"{CLUSTER}.yaml").is_file() and (layer.folder / CLUSTER).is_dir()
         if is_copy and copy.is_file() and copy != Path(layer.document.file):
             return copy, layer.is_bundled

@@ -1,4 +1,4 @@
-"""Documents of an input by what they are: objects, and gxsim's own kinds, of which one is taken."""
+"""Classify input documents as cluster objects, monitoring files or gxsim's own kinds, and choose one of each kind."""
 
 import functools
 import os
@@ -15,8 +15,7 @@ from gxsim.loader.files.fields import unknown_name
 from gxsim.loader.files.files import text_of
 from gxsim.loader.files.monitoring_files import format_of, named_rule_files, note_on
 from gxsim.loader.files.skipped_files import recorded
-from gxsim.loader.scenario.kinds import API_VERSION, CLUSTER, KINDS, bundled_files, unknown_scenario
-from gxsim.loader.scenario.needs import lists_needs_only
+from gxsim.loader.scenario.kinds import API_VERSION, CLUSTER, KINDS, bundled_files, lists_needs_only, unknown_scenario
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.util.units import listed
 
@@ -25,16 +24,16 @@ Input = str | Path
 SCHEDULER = "KubeSchedulerConfiguration"
 OTHERS = ("BenchSuite", "BenchBaseline", "Claims", "Study")
 
-_DISCOVERY = ("APIGroupList", "APIResourceList", "APIVersions")  # what an API server says about itself
+_DISCOVERY = ("APIGroupList", "APIResourceList", "APIVersions")  # API discovery responses
 
 
 @dataclass(slots=True)
 class Inputs:
-    """What an input consists of: the objects of the cluster, and the documents of each kind that says more.
+    """The documents of an input, by role.
 
-    ``needs`` are the Models that only list needs, ``monitoring`` the files of Prometheus and Alertmanager.
-    ``notes`` says what was skipped, ``digests`` maps each file to its SHA-256. *whole* objects keep what gxsim does not
-    read.
+    ``own`` holds the Scenarios, Models, Placements and scheduler configurations by kind. ``needs`` holds the Models
+    that only list dependencies, and ``monitoring`` the Prometheus and Alertmanager files. ``notes`` records what was
+    skipped, and ``digests`` the SHA-256 of each file. With ``whole``, live objects keep their unused fields.
     """
 
     variables: Mapping[str, str]
@@ -48,77 +47,88 @@ class Inputs:
     whole: bool = False
 
     def copy(self) -> "Inputs":
-        """The same documents in lists of their own."""
-        parts = {one.name: copy(getattr(self, one.name)) for one in fields(self) if one.name != "variables"}
+        """Return a copy with new containers that share the documents."""
+        parts = {
+            attribute.name: copy(getattr(self, attribute.name))
+            for attribute in fields(self)
+            if attribute.name != "variables"
+        }
         parts["own"] = {kind: [*documents] for kind, documents in self.own.items()}
         return replace(self, **parts)
 
     def add(self, paths: Sequence[Input]) -> None:
-        """Read *paths*, each file once, and sort their documents; raises ScenarioError."""
-        strangers = list[Document]()
+        """Read *paths* and classify their documents, skipping files that were already read. Raises ScenarioError."""
+        non_objects = list[Document]()
         for path in paths:
             digests: dict[str, str] = {}
             documents = read([path_of(path)], digests, self.variables, self.notes, whole=self.whole)
-            known = {_normal(name) for name in self.digests}
+            already_read = {_normal(name) for name in self.digests}
             for document in documents:
                 if document.named:
                     self.named_files.add(_normal(document.file))
-                if _normal(document.file) in known or self._take_monitoring(document):
+                if _normal(document.file) in already_read or self._take_monitoring(document):
                     continue
                 if document.named or _is_object(document):
                     self._sort(document)
                 else:
-                    strangers.append(document)
+                    non_objects.append(document)
             self.digests |= digests
-        self._note_strangers(strangers)
+        self._note_strangers(non_objects)
 
     def _take_monitoring(self, document: Document) -> bool:
-        """Take *document* if it is a file of Prometheus or Alertmanager, and return whether it is."""
+        """Add *document* if it is a Prometheus or Alertmanager file, and return whether it is one."""
         if self.whole or document.kind or not format_of(document.value, is_meant=document.named):
             return False
-        if all((_normal(one.file), one.line) != (_normal(document.file), document.line) for one in self.monitoring):
+        if all(
+            (_normal(other.file), other.line) != (_normal(document.file), document.line) for other in self.monitoring
+        ):
             self.monitoring.append(document)
             self.notes.append(note_on(document))
         return True
 
     def digest_rule_files(self) -> None:
-        """Add to ``digests`` the files that a plain prometheus.yml names; one that cannot be read is refused later."""
+        """Add the rule files that a prometheus.yml references to ``digests``. Unreadable ones are reported later."""
         for file in named_rule_files(self.monitoring):
             if _normal(str(file)) not in map(_normal, self.digests):
                 with suppress(ScenarioError):
                     text_of(file, self.digests)
 
     def _note_strangers(self, documents: Iterable[Document]) -> None:
-        """Say which files of folders hold no object; empty ones and JSON Schemas were not meant to."""
-        strangers = dict.fromkeys(one.file for one in documents if one.value is not None and not _is_schema(one))
-        if strangers:
-            names = listed([PurePath(name).name for name in strangers], 3)
-            subject = "1 file" if len(strangers) == 1 else f"{len(strangers)} files"
+        """Add a note on the files that hold no Kubernetes object, except empty files and JSON Schemas."""
+        files = dict.fromkeys(
+            document.file for document in documents if document.value is not None and not _is_schema(document)
+        )
+        if files:
+            names = listed([PurePath(name).name for name in files], 3)
+            subject = "1 file" if len(files) == 1 else f"{len(files)} files"
             reason = f"no Kubernetes object in {names}"
             self.notes.append(recorded(Note(category=NO_EFFECT, subject=subject, reason=reason, first=True)))
 
     def add_objects(self, paths: Sequence[Input], own_files: Iterable[Input] = ()) -> list[Document]:
-        """The documents of manifests that a scenario names; those of a named file become objects whatever they are.
+        """Read the manifests at *paths*, which a Scenario lists, into ``objects`` and return them.
 
-        What is no object in a folder is left out with a note, but for *own_files*, which the scenario names otherwise.
-        Files that were read already, as they lie in a folder or an archive of the input, are not read again.
+        Every document of a named file counts as an object. Other documents in a folder are skipped with a note, except
+        in *own_files*, which the Scenario references elsewhere. Files already read from an input folder or archive are
+        reused.
         """
         result = []
         for path in paths:
-            here = [document for document in self.objects if _is_within(document.file, path)]
-            if not here or Path(path).exists():
-                known = {_normal(document.file) for document in here}
+            path_documents = [document for document in self.objects if _is_within(document.file, path)]
+            if not path_documents or Path(path).exists():
+                already_read = {_normal(document.file) for document in path_documents}
                 explained = {_normal(str(file)) for file in (*self.digests, *own_files)}
                 documents = read([path], self.digests, self.variables, self.notes)
-                new = self._manifests([one for one in documents if _normal(one.file) not in known], explained)
+                new = self._manifests(
+                    [document for document in documents if _normal(document.file) not in already_read], explained
+                )
                 self.objects += new
-                here += new
-            result += here
+                path_documents += new
+            result += path_documents
         return result
 
     def _manifests(self, documents: Iterable[Document], explained: Container[str]) -> list[Document]:
-        """*documents* without those of folders that are no objects, which get a note unless they are *explained*."""
-        manifests, strangers = list[Document](), list[Document]()
+        """Return the manifests among *documents*. The others get a note, unless their file is in *explained*."""
+        manifests, non_objects = list[Document](), list[Document]()
         for document in filterfalse(self._take_monitoring, documents):
             if document.named or (_is_object(document) and not _is_own(document)):
                 manifests.append(document)
@@ -130,25 +140,25 @@ class Inputs:
                     Note(category=NO_EFFECT, subject=document.file, reason=reason, files=(document.file,))
                 )
             else:
-                strangers.append(document)
-        self._note_strangers(strangers)
+                non_objects.append(document)
+        self._note_strangers(non_objects)
         return manifests
 
     def forget(self, files: Iterable[str]) -> None:
-        """Take the documents of *files* out again."""
+        """Remove the documents that came from *files*."""
         if names := set(map(_normal, files)):
             for documents in (self.objects, self.needs, *self.own.values()):
                 documents[:] = [document for document in documents if _normal(document.file) not in names]
 
     def named(self, kind: str) -> list[Document]:
-        """The documents of *kind* in files that the user named, not only a folder around them."""
+        """Return the documents of *kind* whose file the user named directly, not through a folder."""
         return [document for document in self.own[kind] if _normal(document.file) in self.named_files]
 
     def chosen(self, kind: str) -> Document | None:
-        """The one document of *kind* that holds: the last one that the user named, else the first of a folder.
+        """Choose the document of *kind* to use, and note the others. The last one named directly wins.
 
-        The first is the one nearest to the top of the folder, with the shortest name: ``model.yaml`` before
-        ``model-retrying.yaml``. Of several Scenarios in a folder none is taken. A note says what was not taken.
+        Otherwise the shallowest file with the shortest name wins: ``model.yaml`` before ``model-retrying.yaml``. Return
+        None if there is none, or if a folder has several Scenarios.
         """
         documents = self.own[kind]
         named = self.named(kind)
@@ -176,7 +186,10 @@ class Inputs:
         return chosen
 
     def _sort(self, document: Document) -> None:
-        """Take *document* as one of gxsim's own kinds, or as an object of the cluster."""
+        """File *document* under one of gxsim's kinds or as a cluster object.
+
+        Raises ScenarioError for an unknown kind.
+        """
         value = document.value
         version = str(value.get("apiVersion")) if isinstance(value, dict) else ""
         kind = str(value.get("kind")) if isinstance(value, dict) else ""
@@ -201,9 +214,9 @@ class Inputs:
 
 
 def path_of(path: Input) -> Input:
-    """The file that *path* means: itself where it exists, else that of a bundled scenario of this name.
+    """Return *path* if it exists, or else the file of the bundled scenario with that name, or else *path*.
 
-    Raises ScenarioError for a name that is neither, with the nearest bundled one.
+    Raises ScenarioError with a suggestion for an unknown name that starts with ``gx/``.
     """
     if str(path) == STDIN or Path(path).exists():
         return path
@@ -215,16 +228,16 @@ def path_of(path: Input) -> Input:
 
 
 def _is_object(document: Document) -> bool:
-    """Whether a document found in a folder or archive is meant as an object, if not a perfect one."""
+    """Return True if a document in a folder or archive looks like a Kubernetes object, even a malformed one."""
     value = document.value
     if not isinstance(value, dict) or value.get("kind") in _DISCOVERY:
         return False
-    header = {"apiVersion", "kind"} & value.keys()  # Chart.yaml of Helm has an apiVersion and no kind
+    header = {"apiVersion", "kind"} & value.keys()  # Helm's Chart.yaml has an apiVersion but no kind
     return len(header) == 2 or bool(header and "metadata" in value) or _is_kustomization(document.file)
 
 
 def _is_own(document: Document) -> bool:
-    """Whether the object in *document* says something to gxsim or the scheduler, and is not in a cluster."""
+    """Return True if *document* configures gxsim or the scheduler and is not a cluster object."""
     return str(document.value.get("apiVersion")).startswith("gxsim/") or document.kind == SCHEDULER
 
 

@@ -1,9 +1,14 @@
-"""Scenario, Model and Placement: gxsim's own kinds, read strictly; and the scenarios that come with gxsim."""
+"""Read Scenario, Model and Placement documents strictly, and find the bundled scenarios.
+
+A fault may start at a time of day, such as ``at: 2:30 pm``. Only am or pm marks one, because ``2:30`` could be a
+duration. A Model that only lists dependencies (``needs``) extends the main Model instead of replacing it.
+"""
 
 import dataclasses
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from dataclasses import asdict, replace
 from functools import cache
 from importlib import resources
 from pathlib import Path
@@ -13,55 +18,88 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import STDIN, Document, read_one, steps
 from gxsim.loader.files.fields import read_fields, unknown_name
 from gxsim.loader.files.size_limits import check_steps
-from gxsim.loader.scenario.times_of_day import with_times_from_start
 from gxsim.model.base.fields import python_names
+from gxsim.model.spec.dependencies import LocatedNeed
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.scenario import Scenario
+from gxsim.util.units import clock_s
+
+DAY_S = 86_400
+_HALF_OF_DAY = re.compile(r"[\d:]+\s*[ap]m", re.ASCII | re.IGNORECASE)
+
+
+def with_times_from_start(scenario: Document) -> Document:
+    """Replace each time-of-day ``at`` with the offset until the clock first shows it. Raises ScenarioError."""
+    spec = scenario.value["spec"]
+    if not isinstance(spec, dict) or not isinstance(spec.get("faults"), list):
+        return scenario
+    faults = [_from_start(fault, index, scenario) for index, fault in enumerate(spec["faults"])]
+    return scenario.with_value({**scenario.value, "spec": {**spec, "faults": faults}})
+
+
+def _from_start(fault: Any, index: int, scenario: Document) -> Any:
+    at = fault.get("at") if isinstance(fault, dict) else None
+    if not isinstance(at, str) or not _HALF_OF_DAY.fullmatch(at.strip()):
+        return fault
+    path, spec = ("spec", "faults", index, "at"), scenario.value["spec"]
+    if "clock" not in spec:
+        problem = f"{at!r} is a time of day, but the scenario has no clock; add one, such as clock: '09:00'"
+        raise scenario.error(path, f"{problem}, or use an offset from the start, such as 5m")
+    after_s = _clock_s(at, scenario, path) - _clock_s(spec["clock"], scenario, ("spec", "clock"))
+    return {**fault, "at": f"{after_s % DAY_S}s"}
+
+
+def _clock_s(text: object, scenario: Document, path: tuple[str | int, ...]) -> int:
+    try:
+        return clock_s(str(text))
+    except ValueError as error:
+        raise scenario.error(path, str(error)) from None
+
 
 API_VERSION = "gxsim/v1alpha1"
 CLUSTER = "gx"  # the bundled cluster itself, without a fault
-BEFORE = f"{CLUSTER}/before/"  # begins the name of the state on the day before an incident
+BEFORE = f"{CLUSTER}/before/"  # name prefix of the state on the day before an incident
 BEFORE_FOLDER = "gx/overlays/history/day-before"
 KINDS = {"Scenario": Scenario, "Model": Model, "Placement": Placement}
 
 
 @cache
 def bundled() -> Path:
-    """The folder of the scenarios that come with gxsim: in the wheel, or in a checkout."""
+    """Return the folder of the bundled scenarios, in the installed package or in a checkout."""
     packaged = Path(str(resources.files("gxsim"))) / "scenarios"
     return packaged if packaged.is_dir() else packaged.parent.parent / "scenarios"
 
 
 def find_scenario(path: str | Path) -> Path:
-    """The file that *path* means; raises ScenarioError with the nearest bundled name."""
+    """Return the scenario file for a path or bundled name. Raises ScenarioError with a suggestion."""
     file = Path(path)
     if file.is_file() or str(path) == STDIN:
         return file
-    if found := bundled_files().get(str(path)):
-        return found
+    if bundled_file := bundled_files().get(str(path)):
+        return bundled_file
     raise ScenarioError(str(path), f"no such scenario file or bundled scenario; {unknown_scenario(path)}")
 
 
 def bundled_files() -> dict[str, Path]:
-    """The file of each bundled name: the cluster, its scenarios, and the unlisted days before incidents."""
+    """Map each bundled name to its file: the cluster, its scenarios, and the unlisted days before incidents."""
     files = {name: bundled() / f"{Path(name).name}.yaml" for name in (CLUSTER, *scenario_names())}
     return files | {BEFORE + file.stem: file for file in sorted((bundled() / BEFORE_FOLDER).glob("[0-9]*.yaml"))}
 
 
 def unknown_scenario(name: str | Path) -> str:
-    """The words on the bundled names that *name* may mean."""
-    days = [one for one in bundled_files() if one.startswith(BEFORE)]
+    """Return an error hint with the bundled names that resemble *name*."""
+    days = [candidate for candidate in bundled_files() if candidate.startswith(BEFORE)]
     return unknown_name(name, days if str(name).startswith(BEFORE) else scenario_names())
 
 
 def scenario_names() -> list[str]:
-    """Names of the bundled scenarios, sorted: ``gx/NAME`` for the file NAME.yaml about the cluster in ``gx/``."""
+    """Return the sorted names of the bundled scenarios. NAME.yaml is called ``gx/NAME``."""
     return sorted(f"gx/{file.stem}" for file in bundled().glob("*.yaml") if file.stem != CLUSTER)
 
 
 def bundled_name(path: str | Path) -> str:
-    """The name of the bundled scenario in the file at *path*; empty for any other."""
+    """Return the bundled name of the file at *path*, or "" if it is not a bundled scenario."""
     file = Path(path).resolve()
     if file.parent == (bundled() / BEFORE_FOLDER).resolve() and BEFORE + file.stem in bundled_files():
         return BEFORE + file.stem
@@ -71,17 +109,17 @@ def bundled_name(path: str | Path) -> str:
 
 
 def incident_names() -> list[str]:
-    """Names of the bundled scenarios that play a recorded incident, by the date that they begin with."""
+    """Return the names of the bundled scenarios that replay a recorded incident. They start with its date."""
     return [name for name in scenario_names() if re.match(r"gx/\d{4}-\d\d-\d\d-", name)]
 
 
 def questions() -> dict[str, str]:
-    """The question of each bundled scenario by its name; nothing that a scenario refers to is read."""
+    """Return the question of each bundled scenario by name, without reading the files that it references."""
     return {name: read_kind(read_one(find_scenario(name)), "Scenario").question for name in scenario_names()}
 
 
 def read_kind(document: Document, kind: str) -> Any:
-    """The Scenario, Model or Placement (*kind*) of a document; raises ScenarioError with file, line and path."""
+    """Decode *document* as a Scenario, Model or Placement (*kind*). Raises ScenarioError with file, line and path."""
     check_header(document, kind)
     metadata = document.value.get("metadata") or {}
     if not isinstance(metadata, dict) or set(metadata) - {"name"}:
@@ -94,7 +132,7 @@ def read_kind(document: Document, kind: str) -> Any:
 
 @contextmanager
 def located(*documents: Document) -> Iterator[None]:
-    """Errors about a field of *documents* of gxsim that turn up within get its file and line."""
+    """Add file and line to errors raised in this context about a field of one of the gxsim *documents*."""
     try:
         yield
     except ScenarioError as error:
@@ -107,7 +145,7 @@ def located(*documents: Document) -> Iterator[None]:
 
 @contextmanager
 def named_in(scenario: Document, field: str) -> Iterator[None]:
-    """Errors about a whole file, which *field* of *scenario* names, that turn up within get the place of the name."""
+    """Attribute whole-file errors raised in this context to the *field* of *scenario* that references the file."""
     try:
         yield
     except ScenarioError as error:
@@ -130,3 +168,20 @@ def check_header(document: Document, kind: str) -> None:
             raise document.error((name,), f"unknown field; {unknown_name(name, known)}")
     if "spec" not in value:
         raise document.error((), "missing field 'spec'")
+
+
+def lists_needs_only(document: Document) -> bool:
+    """Return True if the Model in *document* has only ``needs``, as ``gxsim graph -o yaml`` prints."""
+    spec = document.value.get("spec")
+    return isinstance(spec, dict) and spec.keys() == {"needs"}
+
+
+def with_needs(model: Model, documents: Iterable[Document]) -> Model:
+    """Return *model* with the ``needs`` of all Models in *documents*, each with its location. Raises ScenarioError."""
+    needs = [
+        LocatedNeed(**asdict(need), at=f"{document.at(('spec', 'needs', index))}: spec.needs[{index}]")
+        for document in documents
+        if document.value["spec"].get("needs")
+        for index, need in enumerate(read_kind(document, "Model").needs)
+    ]
+    return replace(model, needs=tuple(needs))

@@ -1,4 +1,4 @@
-"""Fields of a Model, a Scenario or a fault that are set and change no answer."""
+"""Report Model, Scenario and fault fields that are set but have no effect."""
 
 import dataclasses
 from collections.abc import Iterator
@@ -12,20 +12,20 @@ Path = tuple[str | int, ...]
 
 
 def notes_without_effect(document: Document, value: Any, path: Path = ()) -> Iterator[Note]:
-    """A note for each field without effect that is not at its default, in *value* and all that it holds.
+    """Yield a note for each ignored field in *value*, recursively, that differs from its default.
 
-    *value* stands at *path* of the document's spec. Where it depends on its other fields which of them have an effect,
-    its ``without_effect`` has the others with the reason.
+    *path* is the location of *value* within the document's spec. A field is ignored if its ``spec()`` has
+    ``no_effect``, or if the object's ``without_effect`` mapping lists it.
     """
     reasons = getattr(value, "without_effect", {})
     if isinstance(value, tuple):
         for index, item in enumerate(value):
             yield from notes_without_effect(document, item, (*path, index))
     for field in dataclasses.fields(value) if dataclasses.is_dataclass(value) else ():
-        part, place = getattr(value, field.name), (*path, file_name(field.name, field.metadata.get("name")))
+        part, field_path = getattr(value, field.name), (*path, file_name(field.name, field.metadata.get("name")))
         reason = field.metadata.get("no_effect") or reasons.get(field.name)
-        if not reason:  # what a text is parsed to is not declared by spec()
-            yield from notes_without_effect(document, part, place)
+        if not reason:  # parsed notations are not declared with spec()
+            yield from notes_without_effect(document, part, field_path)
         elif part != field.default:
-            source = document.at(("spec", *place))
-            yield Note(category=NO_EFFECT, subject=dotted_path(place), reason=reason, source=source)
+            source = document.at(("spec", *field_path))
+            yield Note(category=NO_EFFECT, subject=dotted_path(field_path), reason=reason, source=source)

@@ -1,10 +1,10 @@
-"""The ``patches`` of a Scenario, and the objects, Model and Placement that they mean."""
+"""Apply a Scenario's ``patches`` to the cluster objects, Model and Placement."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.identity import Identity
+from gxsim.kube.apiserver.kinds import Identity
 from gxsim.kube.apiserver.live_types import wrong_type
 from gxsim.loader.files.documents import Document, read, steps, subject_of
 from gxsim.loader.files.fields import nearest_name, unknown_name
@@ -15,12 +15,12 @@ from gxsim.loader.scenario.kinds import check_header, named_in
 from gxsim.loader.scenario.strategic_patch import DELETE, DIRECTIVE, directive_of, patched
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
 
-PATCHED_KINDS = ("Model", "Placement")  # of gxsim's own
+PATCHED_KINDS = ("Model", "Placement")  # gxsim kinds that can be patched
 PODS_STAY = "patching does not change the pods in the snapshot; list the manifest under overlays to roll it out"
 
 
 def patches_of(layer: Layer, inputs: Inputs) -> list[Document]:
-    """The patches that *layer* names, in order; raises ScenarioError for one that does not say what it changes."""
+    """Read the patches of *layer* in order. Raises ScenarioError for a patch without a valid target."""
     with named_in(layer.document, "patches"):
         paths = [layer.folder / name for name in layer.scenario.patches]
         documents = read(paths, inputs.digests, inputs.variables, inputs.notes)
@@ -44,22 +44,22 @@ def patches_of(layer: Layer, inputs: Inputs) -> list[Document]:
 def patched_objects(
     objects: Sequence[Document], patches: Iterable[Document], notes: list[Note]
 ) -> list[Document | None]:
-    """What *patches* make of each of *objects*, None where they delete it; raises ScenarioError for one without any.
+    """Return each of *objects* after *patches*, or None if deleted. Raises ScenarioError if a patch has no target.
 
-    *notes* receives the workloads of a snapshot whose pods do not follow their patch.
+    *notes* receives a note for each patched live workload, because its pods do not change.
     """
     result: list[Document | None] = [*objects]
     patches = [patch for patch in patches if not _is_own(patch)]
-    places = defaultdict[Identity, list[int]](list)
+    indices = defaultdict[Identity, list[int]](list)
     for index, document in enumerate(objects if patches else ()):
         if document.identity:
-            places[document.identity].append(index)
+            indices[document.identity].append(index)
     for patch in patches:
         assert patch.identity
-        if patch.identity not in places:
-            raise patch.error(("metadata", "name"), _why_no_object(patch.identity, places))
+        if patch.identity not in indices:
+            raise patch.error(("metadata", "name"), _why_no_object(patch.identity, indices))
         is_deleted = directive_of(patch, patch.value) == DELETE
-        for index in places.pop(patch.identity) if is_deleted else places[patch.identity]:
+        for index in indices.pop(patch.identity) if is_deleted else indices[patch.identity]:
             original = result[index]
             assert original
             result[index] = None if is_deleted else _checked(patched(original, patch))
@@ -69,14 +69,17 @@ def patched_objects(
 
 
 def _checked(document: Document) -> Document:
-    """*document*; raises ScenarioError for a value of a wrong type in a live object, which nothing checks later."""
+    """Return *document*, or raise ScenarioError if it is live and has a wrongly typed value.
+
+    Nothing checks it later.
+    """
     if document.is_live and (problem := wrong_type(document.value)):
         raise ScenarioError(f"{document.at(steps(problem.path))}: {subject_of(document)}", str(problem))
     return document
 
 
 def patched_own(document: Document | None, kind: str, patches: Iterable[Document]) -> Document | None:
-    """What the *patches* of *kind* make of the Model or Placement in *document*; None where they delete it."""
+    """Apply the *patches* of *kind* to a Model or Placement. Return None if they delete it."""
     for patch in _of_kind(kind, patches):
         if document is None:
             raise patch.error(("kind",), f"there is no {kind} to patch; list this file under {kind.lower()} instead")
@@ -86,7 +89,7 @@ def patched_own(document: Document | None, kind: str, patches: Iterable[Document
 
 
 def notes_on_unused(chosen: Document, patches: Iterable[Document]) -> list[Note]:
-    """A note for each file of *patches* that does not apply, as the user has named the *chosen* Model or Placement."""
+    """Return a note for each patch file that is ignored because the user named the *chosen* Model or Placement."""
     reason = f"{chosen.file} is used unpatched"
     return [
         Note(category=NO_EFFECT, subject=f"{chosen.kind} patch in {file}", reason=reason, files=(file, chosen.file))
@@ -103,14 +106,16 @@ def _of_kind(kind: str, patches: Iterable[Document]) -> list[Document]:
 
 
 def _why_no_object(wanted: Identity, known: Iterable[Identity]) -> str:
-    """What to say of a patch for the *wanted* object, which is not among the *known* ones."""
+    """Build the error for a patch whose *wanted* object is not among the *known* ones, with a suggestion."""
     names = {key: "/".join(filter(None, key[2:])) for key in (*known, wanted)}
     name = names.pop(wanted)
     of_kind = [other for key, other in names.items() if key[:2] == wanted[:2]]
     namesakes = [key for key in names if key[3] == wanted[3] and (key[1] == wanted[1] or key[2] == wanted[2])]
     if namesakes:
-        group, kind, *_ = meant = min(namesakes, key=lambda key: key[1] != wanted[1])
-        hint = f"did you mean {kind} {names[meant]}{f' in API group {group!r}' if group != wanted[0] else ''}?"
+        closest = min(namesakes, key=lambda key: key[1] != wanted[1])
+        group, kind, *_ = closest
+        in_group = f" in API group {group!r}" if group != wanted[0] else ""
+        hint = f"did you mean {kind} {names[closest]}{in_group}?"
     elif nearest_name(name, of_kind):
         hint = unknown_name(name, of_kind)
     else:

@@ -1,4 +1,8 @@
-"""The part of all requests that takes a path of the Model: 100 % at most; the others are not played."""
+"""Normalise the shares of a Model's request paths. Requests that take none of the paths are not simulated.
+
+Shares are fractions of all requests, not weights. A total above 100% is an error: it could also mean that a request
+takes several paths, and normalising would then silently understate the load.
+"""
 
 import dataclasses
 from collections.abc import Sequence
@@ -11,13 +15,13 @@ from gxsim.model.spec.request_paths import Path
 from gxsim.model.spec.users import Population, Trace
 from gxsim.util.units import listed
 
-ROUNDING = 0.005  # of one share, as many are written in whole percent
+ROUNDING = 0.005  # tolerance per share, because many are written in whole percent
 
 
 def without_other_requests(model: Model) -> tuple[Model, tuple[Note, ...]]:
-    """*model* with those requests only that take one of its paths, and a note where there are others.
+    """Scale the request rates down to the share that the paths cover. Return the Model and a note if that is partial.
 
-    Raises ScenarioError where the shares of the paths are more than 100 %.
+    Raises ScenarioError if the shares exceed 100%.
     """
     shares = [path.share for path in model.paths]
     total, rounding = sum(shares), ROUNDING * sum(share > 0 for share in shares) + 1e-9
@@ -33,33 +37,33 @@ def without_other_requests(model: Model) -> tuple[Model, tuple[Note, ...]]:
 
 
 def notes_on_waiting_users(model: Model) -> tuple[Note, ...]:
-    """One note on the populations of *model* whose rate only shows when their requests are played."""
+    """Return a note on the closed-loop populations, whose rate is known only by simulating their requests."""
     names = [population.name for population in model.populations if population.users]
     reason = "closed-loop users have no fixed rate, so storage growth, HPAs and standalone ledger runs ignore them"
     return (Note(category=UNKNOWN, subject=f"request rate of {listed(names)}", reason=reason),) if names else ()
 
 
 def _too_much(paths: Sequence[Path], total: float, rounding: float) -> ScenarioError:
-    """The error at the share that is the first beyond 100 %, with what to write for all."""
+    """Build the error at the first share that takes the total above 100%, suggesting normalised shares."""
     sums = (sum(path.share for path in paths[: index + 1]) for index in range(len(paths)))
     first = next(index for index, reached in enumerate(sums) if reached > 1 + rounding)
-    meant = listed([f"{path.share / total:.2g} for {path.name}" for path in paths if path.share > 0])
-    problem = f"the path shares add up to {_percent(total)}; did you mean {meant}?"
+    suggestion = listed([f"{path.share / total:.2g} for {path.name}" for path in paths if path.share > 0])
+    problem = f"the path shares add up to {_percent(total)}; did you mean {suggestion}?"
     return ScenarioError(f"paths[{first}].share", problem)
 
 
 def _part_of(population: Population, share: float) -> Population:
-    """*population* with this *share* of its requests."""
+    """Return *population* with only this *share* of its requests."""
     trace = population.trace and _part_of_trace(population.trace, share)
     return dataclasses.replace(population, rate=population.rate * share, trace=trace)
 
 
 def _part_of_trace(trace: Trace, share: float) -> Trace:
-    """*trace* with a *share* of its rates, or of its requests, evenly over time."""
+    """Scale the rates of *trace* by *share*, or keep that share of its requests, evenly spread."""
     if trace.rates:
         return dataclasses.replace(trace, rates=tuple(rate * share for rate in trace.rates))
-    taken = (time_s for i, time_s in enumerate(sorted(trace.times_s)) if ceil((i + 1) * share) > ceil(i * share))
-    return dataclasses.replace(trace, times_s=tuple(taken))
+    kept = (time_s for i, time_s in enumerate(sorted(trace.times_s)) if ceil((i + 1) * share) > ceil(i * share))
+    return dataclasses.replace(trace, times_s=tuple(kept))
 
 
 def _percent(share: float) -> str:

@@ -1,4 +1,8 @@
-"""Names in a Model or a Placement of what the cluster or the Model has; looked up once, before anything uses them."""
+"""Check the names by which a Model or Placement refers to nodes, workloads and its own entries.
+
+A Model may describe more than the input, for example all environments. An unknown name is therefore an error only if a
+run needs it. Otherwise it is noted as having no effect.
+"""
 
 import dataclasses
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -21,13 +25,13 @@ from gxsim.util.glob_patterns import Patterns
 
 NO_LABELS = "its labels match nothing in the input"
 Path = tuple[str | int, ...]
-Known = Mapping[str, Collection[str]]  # names by what has them, as ``spec()`` says it of a field
+Known = Mapping[str, Collection[str]]  # valid names by category, as in spec(names=...)
 
 
 class WrongName(NamedTuple):
-    """A *name* at *path* of a document, where it means a *kind* of thing that has only the names *known*.
+    """A ``name`` at ``path`` that is not among the ``known`` names of its ``kind``.
 
-    One that stands *beside* it is not meant.
+    Names in ``siblings`` are already in the same list, so they are not suggested.
     """
 
     path: Path
@@ -38,7 +42,7 @@ class WrongName(NamedTuple):
 
     @property
     def nearest(self) -> str:
-        return nearest_name(self.name, [one for one in self.known if one not in self.beside] or self.known)
+        return nearest_name(self.name, [name for name in self.known if name not in self.beside] or self.known)
 
     @property
     def problem(self) -> str:
@@ -46,9 +50,9 @@ class WrongName(NamedTuple):
         return f"{self.kind} {self.name!r} not found; {hint}"
 
     def note(self, document: Document) -> Note:
-        """That the name has no effect, said first where it may be misspelt.
+        """Build the note that the name has no effect. It leads the answer if the name looks misspelled.
 
-        Those that are near to none have one reason, as the input may be a part.
+        Other unknown names share one reason, because the input may be only part of the cluster.
         """
         is_near = bool(self.nearest)
         reason = self.problem if is_near else f"no such {self.kind} in the input"
@@ -57,7 +61,7 @@ class WrongName(NamedTuple):
 
 
 def names_in(cluster: Cluster, model: Model) -> Known:
-    """Everything that a field of *model*, or of a Placement, can name."""
+    """Return every name that a field of *model* or of a Placement can refer to, by category."""
     services = [service.key for service in cluster.services]
     known = {
         "node": [node.name for node in cluster.nodes],
@@ -72,7 +76,7 @@ def names_in(cluster: Cluster, model: Model) -> Known:
 
 
 def problems_of_run(model: Model, cluster: Cluster, data_planes: Collection[str]) -> Iterator[tuple[Path, str]]:
-    """Where *model* names what is not there, or gives a name twice, in what a run that plays *data_planes* reads."""
+    """Yield the path and message of each unknown or duplicate name in the Model parts that *data_planes* need."""
     known, first = names_in(cluster, model), dict[tuple[str | int, str], Path]()
     for path, part in _read_in_run(model, cluster, data_planes):
         yield from ((wrong.path, wrong.problem) for wrong in wrong_names(part, known, path))
@@ -81,25 +85,27 @@ def problems_of_run(model: Model, cluster: Cluster, data_planes: Collection[str]
             if other != path:
                 yield (*path, "name"), f"{part.name!r} is already the name of {dotted_path(other)}"
     network = model.network
-    yield from _twice(("network", "regions"), ((one.name, one) for one in (network.regions if network else ())))
-    links = ((" and ".join(sorted(one.between)), one.delay_s) for one in (network.links if network else ()))
+    yield from _twice(
+        ("network", "regions"), ((region.name, region) for region in (network.regions if network else ()))
+    )
+    links = ((" and ".join(sorted(link.between)), link.delay_s) for link in (network.links if network else ()))
     yield from _twice(("network", "links"), links)
     if "traffic" in data_planes:
         yield from _twice(("paths",), ((route.name, route) for route in model.paths))
         yield from _problems_of_steps(model)
 
 
-def _twice(place: Path, entries: Iterable[tuple[str, Any]]) -> Iterator[tuple[Path, str]]:
-    """Those of *entries*, each with its name, that say something else than an earlier one of that name."""
+def _twice(list_path: Path, entries: Iterable[tuple[str, Any]]) -> Iterator[tuple[Path, str]]:
+    """Yield a problem for each (name, entry) that differs from an earlier entry with that name."""
     first = dict[str, tuple[int, Any]]()
     for index, (name, entry) in enumerate(entries):
-        other, known = first.setdefault(name, (index, entry))
-        if entry != known:
-            yield (*place, index), f"conflicts with {dotted_path((*place, other))}, which also defines {name}"
+        other, earlier = first.setdefault(name, (index, entry))
+        if entry != earlier:
+            yield (*list_path, index), f"conflicts with {dotted_path((*list_path, other))}, which also defines {name}"
 
 
 def _problems_of_steps(model: Model) -> Iterator[tuple[Path, str]]:
-    """Steps that no station describes or that one misspells, and populations at a node without the first step."""
+    """Yield problems for misspelled steps, steps without a station, and populations at a node without their edge."""
     for wrong in _unmatched_steps(model):
         if nearest_name(wrong.name, wrong.known):
             yield wrong.path, wrong.problem
@@ -119,7 +125,10 @@ def _problems_of_steps(model: Model) -> Iterator[tuple[Path, str]]:
 
 
 def _read_in_run(model: Model, cluster: Cluster, data_planes: Collection[str]) -> Iterator[tuple[Path, Any]]:
-    """The parts of *model* whose names decide a run; a path without requests and a channel without orderers do not."""
+    """Yield the Model parts that a run uses, with their paths.
+
+    Unused paths and ledgers without orderers are skipped.
+    """
     yield ("network",), model.network
     yield ("controlPlane",), model.control_plane
     for index, group in enumerate(model.consensus_groups):
@@ -140,28 +149,28 @@ def _read_in_run(model: Model, cluster: Cluster, data_planes: Collection[str]) -
 
 
 def wrong_names(value: Any, known: Known, path: Path = ()) -> Iterator[WrongName]:
-    """What *value*, which stands at *path*, names and is not among *known*."""
+    """Yield the references in *value*, located at *path*, that are not among the *known* names."""
     if isinstance(value, tuple):
         for index, item in enumerate(value):
             yield from wrong_names(item, known, (*path, index))
     for field in dataclasses.fields(value) if dataclasses.is_dataclass(value) else ():
-        part, place = getattr(value, field.name), (*path, file_name(field.name, field.metadata.get("name")))
+        part, field_path = getattr(value, field.name), (*path, file_name(field.name, field.metadata.get("name")))
         kind = field.metadata.get("names")
         if not kind:
-            yield from wrong_names(part, known, place)
+            yield from wrong_names(part, known, field_path)
             continue
-        for where, name in _texts(part, place):
+        for where, name in _texts(part, field_path):
             if name and name not in known[kind]:
                 yield WrongName(where, kind, name, known[kind], beside=part if isinstance(part, tuple) else ())
 
 
 def notes_on_idle_entries(model: Model, cluster: Cluster, document: Document) -> Iterator[Note]:
-    """A note for each entry of *model* whose pattern or labels select nothing in *cluster*; *document* has its line.
+    """Yield a note for each Model entry whose pattern or labels match nothing in *cluster*.
 
-    Namespaces that the input does not have are none of them, unless they may be misspelt: the input may be a part.
+    Entries for namespaces outside the input get none unless they look misspelled, because the input may be partial.
     """
     workloads = _workloads(cluster)
-    spaces = {workload.partition("/")[0] for workload in workloads}
+    namespaces = {workload.partition("/")[0] for workload in workloads}
     parts: Mapping[str, Sequence[Usage | Growth | Backup | Store]] = {
         "usage": model.usage,
         "growth": model.growth,
@@ -169,57 +178,73 @@ def notes_on_idle_entries(model: Model, cluster: Cluster, document: Document) ->
         "stores": model.stores,
     }
     named = {entry.namespace for entries in (*parts.values(), model.consensus_groups) for entry in entries}
-    elsewhere = {space for space in named - spaces - {""} if not nearest_name(space, spaces - named)}
+    elsewhere = {
+        namespace for namespace in named - namespaces - {""} if not nearest_name(namespace, namespaces - named)
+    }
     for part, entries in parts.items():
         patterns = [f"{entry.namespace}/{entry.workload}" for entry in entries]
-        wrong = _unmatched(patterns, workloads, (part, "workload"), "workload")
-        yield from (one.note(document) for one in wrong if one.name.partition("/")[0] not in elsewhere)
+        unmatched = _unmatched(patterns, workloads, (part, "workload"), "workload")
+        yield from (
+            reference.note(document) for reference in unmatched if reference.name.partition("/")[0] not in elsewhere
+        )
     yield from _notes_on_pods_with_data(model, cluster, document)
-    yield from (one.note(document) for one in _unmatched_steps(model))
-    of_hosts: Mapping[str, Sequence[HostUsage | HostGrowth]] = {
+    yield from (reference.note(document) for reference in _unmatched_steps(model))
+    host_parts: Mapping[str, Sequence[HostUsage | HostGrowth]] = {
         "hostUsage": model.host_usage,
         "hostGrowth": model.host_growth,
     }
-    for part, hosts in of_hosts.items():
+    for part, hosts in host_parts.items():
         for index, host in enumerate(hosts):
             if not any(host.node_selector.items() <= node.labels.items() for node in cluster.nodes):
                 source = document.at(("spec", part, index))
                 yield Note(category=NO_EFFECT, subject=f"{part}[{index}]", reason=NO_LABELS, source=source)
     for index, group in enumerate(model.consensus_groups):
         if group.namespace not in elsewhere and not _is_present(group, cluster):
-            place, reason = ("consensusGroups", index), NO_LABELS
-            source = document.at(("spec", *place))
-            yield Note(category=NO_EFFECT, subject=dotted_path(place), reason=reason, source=source)
+            path, reason = ("consensusGroups", index), NO_LABELS
+            source = document.at(("spec", *path))
+            yield Note(category=NO_EFFECT, subject=dotted_path(path), reason=reason, source=source)
 
 
 def _notes_on_pods_with_data(model: Model, cluster: Cluster, document: Document) -> Iterator[Note]:
-    """A note for each of ``podsWithData`` that its StatefulSet does not have now.
+    """Yield a note for each ``podsWithData`` entry beyond its StatefulSet's current replicas.
 
-    Raises ScenarioError where they are none, stand beside replicas, are not of the workload, or none of its pods.
+    Raises ScenarioError if the list is empty, is combined with ``replicas``, names a pod of another workload, or names
+    none of the existing pods.
     """
     for index, store in enumerate(model.stores):
         if store.pods_with_data is None:
             continue
-        place = ("spec", "stores", index, "podsWithData")
+        path = ("spec", "stores", index, "podsWithData")
         if store.replicas or not store.pods_with_data:
-            raise document.error(place, "requires at least one pod and replicas: 0; omit it if every pod has the data")
-        about = [one for one in cluster.workloads if store.is_about(one.namespace, one.name)]
-        sets = {one.name: one for one in about if one.kind == "StatefulSet"}
+            raise document.error(path, "requires at least one pod and replicas: 0; omit it if every pod has the data")
+        matching = [workload for workload in cluster.workloads if store.is_about(workload.namespace, workload.name)]
+        stateful_sets = {workload.name: workload for workload in matching if workload.kind == "StatefulSet"}
         bare = (pod for pod in cluster.pods if not pod.owner and store.is_about(pod.template.namespace, pod.name))
-        pods = [f"{name}-{one.first_ordinal + number}" for name, one in sets.items() for number in range(one.replicas)]
-        pods += [*(one.name for one in about if one.kind == "Deployment"), *(pod.name for pod in bare)]
-        for position, pod in enumerate(store.pods_with_data if about or pods else ()):
+        pods = [
+            f"{name}-{workload.first_ordinal + number}"
+            for name, workload in stateful_sets.items()
+            for number in range(workload.replicas)
+        ]
+        pods += [
+            *(workload.name for workload in matching if workload.kind == "Deployment"),
+            *(pod.name for pod in bare),
+        ]
+        for position, pod in enumerate(store.pods_with_data if matching or pods else ()):
             if pod in pods:
                 continue
             name, _, ordinal = pod.rpartition("-")
-            if not (ordinal.isdigit() and name in sets) or (pods and {*pods}.isdisjoint(store.pods_with_data)):
-                what = f"pod of StatefulSet {store.workload}" if sets else f"Deployment or bare pod {store.workload}"
-                raise document.error((*place, position), f"{pod!r} is not a {what}; {unknown_name(pod, pods)}")
-            yield WrongName((*place[1:], position), "pod", pod, pods, store.pods_with_data).note(document)
+            if not (ordinal.isdigit() and name in stateful_sets) or (pods and {*pods}.isdisjoint(store.pods_with_data)):
+                what = (
+                    f"pod of StatefulSet {store.workload}"
+                    if stateful_sets
+                    else f"Deployment or bare pod {store.workload}"
+                )
+                raise document.error((*path, position), f"{pod!r} is not a {what}; {unknown_name(pod, pods)}")
+            yield WrongName((*path[1:], position), "pod", pod, pods, store.pods_with_data).note(document)
 
 
 def notes_on_repeated_entries(value: Model | Placement, document: Document) -> Iterator[Note]:
-    """A note for each entry of *value* that says something else of what another one is about, which holds."""
+    """Yield a note for each entry that is overridden by a different entry with the same target."""
     if isinstance(value, Placement):
         pods = [(index, "/".join(entry.key), entry) for index, entry in enumerate(value.pods)]
         yield from _repeated("pods", reversed(pods), document)
@@ -232,28 +257,29 @@ def notes_on_repeated_entries(value: Model | Placement, document: Document) -> I
 
 
 def _repeated(part: str, entries: Iterable[tuple[int, str, Any]], document: Document) -> Iterator[Note]:
-    """The notes on *entries* of a list, each with its index and its subject; the first one that matches holds."""
-    holding, patterns = dict[str, tuple[int, Any]](), list[str]()
+    """Yield notes on the overridden (index, subject, entry) items of the list *part*. The first match wins."""
+    winners, patterns = dict[str, tuple[int, Any]](), list[str]()
     for index, subject, entry in entries:
         wider = next((pattern for pattern in patterns if fnmatchcase(subject, pattern)), subject)
-        first, known = holding.setdefault(wider, (index, entry))
-        patterns += [subject] if "*" in subject and first == index else []
-        if entry != known:
+        first, winner = winners.setdefault(wider, (index, entry))
+        if "*" in subject and first == index:
+            patterns.append(subject)
+        if entry != winner:
             same = "has the same target" if wider == subject else f"also matches {subject}"
             source, reason = document.at(("spec", part, index)), f"{part}[{first}] {same} and takes precedence"
             yield Note(category=NO_EFFECT, subject=f"{part}[{index}]", reason=reason, source=source, first=True)
 
 
 def _unmatched(
-    patterns: Sequence[str], names: Collection[str], place: tuple[str, str], kind: str
+    patterns: Sequence[str], names: Collection[str], field: tuple[str, str], kind: str
 ) -> Iterator[WrongName]:
-    """Those of *patterns* that match none of *names*; what another one is about is no name to write instead."""
+    """Yield the *patterns* that match none of *names*. Names that another specific pattern covers are not suggested."""
     narrow, every = Patterns(pattern for pattern in patterns if pattern.rpartition("/")[2] != "*"), Patterns(patterns)
     others = [name for name in names if narrow.first(name) is None]
     matched = {index for name in names for index in every.matching(name)}
     for index, pattern in enumerate(patterns):
         if index not in matched:
-            yield WrongName((place[0], index, place[1]), kind, pattern, others)
+            yield WrongName((field[0], index, field[1]), kind, pattern, others)
 
 
 def _unmatched_steps(model: Model) -> Iterator[WrongName]:
@@ -262,7 +288,7 @@ def _unmatched_steps(model: Model) -> Iterator[WrongName]:
 
 
 def _is_present(group: ConsensusGroup, cluster: Cluster) -> bool:
-    """Whether *cluster* has a member of *group*, or the group names its members."""
+    """Return True if *cluster* has a member of *group*, or the group lists its members explicitly."""
     if group.namespace:
         pods = cluster.templates
         return any(group.selects_pod(pod.namespace, pod.labels) for pod in pods)
@@ -270,7 +296,7 @@ def _is_present(group: ConsensusGroup, cluster: Cluster) -> bool:
 
 
 def _workloads(cluster: Cluster) -> list[str]:
-    """``namespace/name`` of each workload, those that only their pods show too, and of each bare pod."""
+    """Return ``namespace/name`` of each workload and bare pod, including workloads known only from their pods."""
     keys = [workload.full_key for workload in cluster.workloads]
     described = set(keys)
     for pod in cluster.pods:
@@ -278,12 +304,12 @@ def _workloads(cluster: Cluster) -> list[str]:
         if owner is None or owner[0] == "Node":  # a static pod goes by its own name
             keys.append(("Pod", pod.template.namespace, pod.name))
         elif (key := workload_key(owner, hashed, {})) not in described:
-            keys += [key, owner]  # a run knows a ReplicaSet without its Deployment by its own name
+            keys += [key, owner]  # a run names a ReplicaSet without a Deployment by its own name
     return sorted({f"{namespace}/{name}" for _, namespace, name in keys})
 
 
 def _texts(value: Any, path: Path) -> Iterator[tuple[Path, str]]:
-    """Each text in *value*; of a mapping to numbers its keys."""
+    """Yield each string in *value* with its path. For a mapping to numbers, yield the keys."""
     if isinstance(value, str):
         yield path, value
     elif isinstance(value, Mapping):

@@ -1,4 +1,4 @@
-"""Times of requests from CSV files: other people's recordings, read where they are."""
+"""Read traces from CSV files: the times and durations of faults, and recorded request times or rates."""
 
 import dataclasses
 from operator import itemgetter
@@ -7,15 +7,43 @@ from pathlib import Path
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.csv_tables import read_table
 from gxsim.loader.files.documents import Document
+from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.users import Population, Trace
 
+COLUMNS = ("begin_s", "duration_s")
+
+
+def with_traces(faults: tuple[Fault, ...], folder: Path, digests: dict[str, str]) -> tuple[Fault, ...]:
+    """Return *faults* with their trace files, relative to *folder*, loaded. Raises ScenarioError."""
+    return tuple(
+        dataclasses.replace(fault, trace=_trace(folder / fault.trace_file, f"faults[{i}].traceFile", digests))
+        if fault.trace_file
+        else fault
+        for i, fault in enumerate(faults)
+    )
+
+
+def refuse_empty_traces(scenario: Document) -> None:
+    """Raise ScenarioError for a fault with ``trace: []``, which would otherwise start immediately."""
+    for i, fault in enumerate(scenario.value["spec"].get("faults") or ()):
+        if fault.get("trace") == []:
+            problem = "must not be empty; list the start and duration of each occurrence, or remove the fault"
+            raise scenario.error(("spec", "faults", i, "trace"), problem)
+
+
+def _trace(file: Path, field: str, digests: dict[str, str]) -> tuple[tuple[float, float], ...]:
+    """Return the start and duration in seconds of each occurrence in *file*."""
+    table = read_table(file, COLUMNS, field=field, digests=digests)
+    begins_s, durations_s = map(table.numbers, COLUMNS)
+    return tuple(zip(begins_s, durations_s, strict=True))
+
 
 def with_request_traces(model: Model, document: Document, digests: dict[str, str]) -> Model:
-    """*model*, which is that of *document*, with the times of its trace files, and with the rates they come to.
+    """Return *model* with its trace files loaded and each traced population's mean rate set.
 
-    A path is relative to the file in which it stands. Raises ScenarioError for a file or column that is not there, and
-    for a value that is no number.
+    A path is relative to the file that contains it. Raises ScenarioError for a missing file or column, or a non-numeric
+    value.
     """
     populations = []
     for number, population in enumerate(model.populations):
@@ -25,7 +53,7 @@ def with_request_traces(model: Model, document: Document, digests: dict[str, str
 
 
 def _recorded(population: Population, folder: Path, path: str, digests: dict[str, str]) -> Population:
-    """*population* with the times of its trace, and the rate that they come to."""
+    """Return *population* with its trace loaded and its rate set to the trace's mean. *path* is for errors."""
     trace = population.trace
     if trace is None:
         return population
@@ -37,16 +65,16 @@ def _recorded(population: Population, folder: Path, path: str, digests: dict[str
         raise ScenarioError(path, "all requests are at 0 s; use rates for a constant rate")
     if trace.rates:
         trace = _in_order(trace)
-        lasts_s = [later - earlier for earlier, later in zip(trace.times_s, trace.times_s[1:], strict=False)]
-        shown = sum(rate * seconds for rate, seconds in zip(trace.rates, lasts_s, strict=False))
-        rate = trace.speed * (shown / sum(lasts_s) if sum(lasts_s) else trace.rates[0])
+        durations_s = [later - earlier for earlier, later in zip(trace.times_s, trace.times_s[1:], strict=False)]
+        requests = sum(rate * seconds for rate, seconds in zip(trace.rates, durations_s, strict=False))
+        rate = trace.speed * (requests / sum(durations_s) if sum(durations_s) else trace.rates[0])
     else:
         rate = sum(time_s >= trace.begin_s for time_s in trace.times_s) / span_s
     return dataclasses.replace(population, trace=trace, rate=rate)
 
 
 def _read(trace: Trace, file: Path, path: str, digests: dict[str, str]) -> Trace:
-    """*trace* with the times and rates of *file*."""
+    """Return *trace* with the times and rates from *file*."""
     columns = [name for name in (trace.column, trace.rate_column) if name]
     table = read_table(file, columns, field=path, digests=digests)
     rates = table.rates_per_s(trace.rate_column) if trace.rate_column else ()
@@ -55,6 +83,6 @@ def _read(trace: Trace, file: Path, path: str, digests: dict[str, str]) -> Trace
 
 
 def _in_order(trace: Trace) -> Trace:
-    """*trace* with its rates by time; of two rates at one time the later one holds."""
+    """Sort the rates of *trace* by time. The sort is stable, so the later of two rates at one time applies."""
     times_s, rates = zip(*sorted(zip(trace.times_s, trace.rates, strict=True), key=itemgetter(0)), strict=True)
     return dataclasses.replace(trace, times_s=times_s, rates=rates)

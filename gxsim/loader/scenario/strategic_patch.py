@@ -1,7 +1,7 @@
-"""One document changed by one patch, with the place that each field of the result comes from.
+"""Apply a patch to a document, and track which file each resulting field came from.
 
-Objects follow the strategic merge patch of Kubernetes, with the directives ``$patch: delete``, ``replace`` and
-``merge``. Lists of other kinds, a Model among them, are replaced unless their first item is ``{$patch: merge}``.
+Kubernetes objects follow strategic merge patch, with ``$patch: delete``, ``replace`` and ``merge``. In other kinds,
+including a Model, lists are replaced unless their first item is ``{$patch: merge}``.
 """
 
 from collections.abc import Mapping, Sequence
@@ -16,16 +16,16 @@ from gxsim.loader.files.fields import Path, unknown_name
 
 DIRECTIVE = "$patch"
 DELETE, MERGE, REPLACE = DIRECTIVES = ("delete", "merge", "replace")
-_NOT_READ = ("$retainKeys", "$setElementOrder/", "$deleteFromPrimitiveList/")  # directives that kubectl computes
+_NOT_READ = ("$retainKeys", "$setElementOrder/", "$deleteFromPrimitiveList/")  # kubectl generates these directives
 _OF_PLACED_PODS = ("namespace", "pod", "deployment")
 
 Places = Mapping[Path, tuple[Document, Path]]
 
 
 class PatchedDocument(Document):
-    """A document of which some fields stand in a patch; ``file`` and ``line`` are those of the original.
+    """A document with some fields from a patch. ``file`` and ``line`` are those of the original.
 
-    *places* has the document and path of fields; all that a field holds stands where it does, unless it is listed.
+    *places* maps a field path to its source document and path. Unlisted fields inherit their parent's source.
     """
 
     __slots__ = ("_places",)
@@ -44,7 +44,7 @@ class PatchedDocument(Document):
 
 
 def patched(original: Document, patch: Document) -> Document:
-    """*original* with the changes of *patch*; raises ScenarioError at a field of the patch that cannot be followed."""
+    """Return *original* with *patch* applied. Raises ScenarioError at a patch field that cannot be applied."""
     merge = _Merge(original, patch, _merge_keys(original))
     changes = {name: value for name, value in patch.value.items() if name not in ("apiVersion", "kind")}
     header = {name: original.value[name] for name in ("apiVersion", "kind")}
@@ -52,7 +52,7 @@ def patched(original: Document, patch: Document) -> Document:
 
 
 def directive_of(patch: Document, value: Any, path: Path = ()) -> str:
-    """What ``$patch`` says in *value*, which stands at *path* of *patch*; empty where it has none."""
+    """Return the ``$patch`` directive in *value*, or "". Raises ScenarioError at *path* for an unknown one."""
     if not isinstance(value, dict) or DIRECTIVE not in value:
         return ""
     if value[DIRECTIVE] not in DIRECTIVES:
@@ -62,7 +62,7 @@ def directive_of(patch: Document, value: Any, path: Path = ()) -> str:
 
 
 def _merge_keys(original: Document) -> Mapping[str, tuple[str, ...]]:
-    """The fields that tell the items of a list apart, for each list of *original* that is merged by itself."""
+    """Return the merge keys of the lists in *original* that are merged by default, by field name."""
     if original.kind == "Placement":
         return {"pods": _OF_PLACED_PODS}
     if kind_of(in_current_version(original.value)) is None or original.kind == "EndpointSlice":
@@ -73,7 +73,7 @@ def _merge_keys(original: Document) -> Mapping[str, tuple[str, ...]]:
 
 @dataclass(frozen=True, slots=True)
 class _Step:
-    """The path of one field in the result, the original and the patch: items of lists move."""
+    """The path of one field in the result, the original and the patch. They differ because list items move."""
 
     result: Path = ()
     original: Path = ()
@@ -85,7 +85,7 @@ class _Step:
 
 @dataclass(frozen=True, slots=True)
 class _Merge:
-    """The merge of *patch* into *original*, which fills ``places``."""
+    """One merge of ``patch`` into ``original``. It records each field's source in ``places``."""
 
     original: Document
     patch: Document
@@ -93,7 +93,7 @@ class _Merge:
     places: dict[Path, tuple[Document, Path]] = field(default_factory=dict)
 
     def value(self, old: Any, new: Any, at: _Step) -> Any:
-        """What *new* makes of *old*, which is None where the original lacks the field."""
+        """Merge the patch value *new* into *old*, which is None if the original lacks the field."""
         if isinstance(new, dict):
             is_merged = isinstance(old, dict) and directive_of(self.patch, new, at.patch) != REPLACE
             self._place(at, is_old=is_merged or not at.result)
@@ -121,37 +121,41 @@ class _Merge:
         return result
 
     def _list(self, old: Sequence[Any], new: Sequence[Any], at: _Step) -> list[Any]:
-        """The items that are new, then those of *old* that stay, in their order."""
+        """Merge or replace a list. New items come first, followed by the remaining items of *old* in order."""
         items = dict(enumerate(new))
-        alone = [index for index, item in items.items() if isinstance(item, dict) and item.keys() == {DIRECTIVE}]
-        directives = {directive_of(self.patch, items.pop(index), (*at.patch, index)) for index in alone}
+        directive_indices = [
+            index for index, item in items.items() if isinstance(item, dict) and item.keys() == {DIRECTIVE}
+        ]
+        directives = {directive_of(self.patch, items.pop(index), (*at.patch, index)) for index in directive_indices}
         keys = self.keys.get(str(at.patch[-1]), ("name",) if MERGE in directives else ())
         is_merged = bool(keys) and not directives & {REPLACE, DELETE}
         self._place(at, is_old=is_merged and bool(old))
         old = old if is_merged else ()
         added, changed = list[int](), dict[int, int]()
         for index, item in items.items():
-            place = self._match(old, item, keys, (*at.patch, index))
-            if place is None:
+            position = self._match(old, item, keys, (*at.patch, index))
+            if position is None:
                 added.append(index)
-            elif changed.setdefault(place, index) != index:
+            elif changed.setdefault(position, index) != index:
                 raise self.patch.error((*at.patch, index), f"duplicate item {_name(item, keys)}; merge the two")
-        result = [self.value(None, items[index], at.into(place, 0, index)) for place, index in enumerate(added)]
-        for place, item in enumerate(old):
-            if place not in changed:
-                self._place(at.into(len(result), place, 0), is_old=True)
+        result = [self.value(None, items[index], at.into(position, 0, index)) for position, index in enumerate(added)]
+        for position, item in enumerate(old):
+            if position not in changed:
+                self._place(at.into(len(result), position, 0), is_old=True)
                 result.append(item)
-            elif items[changed[place]].get(DIRECTIVE) != DELETE:
-                result.append(self.value(item, items[changed[place]], at.into(len(result), place, changed[place])))
+            elif items[changed[position]].get(DIRECTIVE) != DELETE:
+                result.append(
+                    self.value(item, items[changed[position]], at.into(len(result), position, changed[position]))
+                )
         return result
 
     def _match(self, old: Sequence[Any], item: Any, keys: tuple[str, ...], path: Path) -> int | None:
-        """The index in *old* of the item that *item*, at *path* of the patch, means; None if it is a new one."""
+        """Return the index in *old* of the item that the patch *item* at *path* refers to, or None if it is new."""
         is_deleted, name = directive_of(self.patch, item, path) == DELETE, _name(item, keys)
-        places = [index for index, one in enumerate(old) if name and _name(one, keys) == name]
-        if len(places) > 1 or (places and "protocol" in item and path[-2] == "ports"):  # one port for TCP and UDP
-            places = [index for index in places if old[index].get("protocol", "TCP") == item.get("protocol", "TCP")]
-        if len(places) > 1:
+        matches = [index for index, candidate in enumerate(old) if name and _name(candidate, keys) == name]
+        if len(matches) > 1 or (matches and "protocol" in item and path[-2] == "ports"):  # TCP and UDP can share a port
+            matches = [index for index in matches if old[index].get("protocol", "TCP") == item.get("protocol", "TCP")]
+        if len(matches) > 1:
             raise self.patch.error(
                 path,
                 f"the list contains {name} more than once; replace the whole list with - {{{DIRECTIVE}: {REPLACE}}}",
@@ -163,13 +167,13 @@ class _Merge:
             raise self.patch.error(path, problem)
         if not name and (is_deleted or (old and path[-2] in self.keys)):
             raise self.patch.error(path, f"the item must include its merge key: {', '.join(keys)}")
-        if is_deleted and not places:
-            names = [known for one in old if (known := _name(one, keys))]
+        if is_deleted and not matches:
+            names = [candidate_name for candidate in old if (candidate_name := _name(candidate, keys))]
             raise self.patch.error(path, f"cannot delete item {name!r}: not found; {unknown_name(name, names)}")
-        return places[0] if places else None
+        return matches[0] if matches else None
 
 
 def _name(item: Any, keys: Sequence[str]) -> str:
-    """What tells *item* from the others of its list; empty where it has none of *keys*."""
+    """Return the values of the merge *keys* in *item* as text, or "" if it has none of them."""
     given = {key: item[key] for key in keys if item.get(key) is not None} if isinstance(item, dict) else {}
     return ", ".join(f"{key} {value}" if len(keys) > 1 else str(value) for key, value in given.items())

@@ -1,6 +1,6 @@
-"""What a user means by the name of an object: nodes, zones, regions, workloads, Services and pods."""
+"""Resolve user-written names to nodes, zones, regions, failure domains, workloads, Services and pods."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from difflib import get_close_matches
 
@@ -12,13 +12,50 @@ from gxsim.kube.state import NO_OWNER, ClusterState, Owner
 from gxsim.kube.state.selection import selected
 from gxsim.loader.files.fields import unknown_name
 from gxsim.loader.files.problems import refuse_if_left_out
-from gxsim.loader.scenario.failure_domains import domain_rows
 from gxsim.model.k8s.names import NamespacedName
 from gxsim.model.k8s.node import REGION_LABELS, ZONE_LABELS, Node
 from gxsim.model.spec.model import FailureDomain
 
-DOMAIN = "FailureDomain"  # of a Model
-KINDS = {  # as the command line writes them, with kubectl's short forms
+
+def domain_rows(name: str, domains: Sequence[FailureDomain], nodes: Sequence[Node], path: str) -> list[int]:
+    """Return the row indices of the *nodes* in the failure domain *name*. *path* is the field that refers to it.
+
+    Raises ScenarioError unless exactly one domain has that name and the cluster has its nodes and labels.
+    """
+    indices = [index for index, domain in enumerate(domains) if domain.name == name]
+    if not indices:
+        hint = unknown_name(name, [d.name for d in domains]) if domains else "define it under failureDomains in a Model"
+        raise ScenarioError(path, f"failure domain {name!r} not found; {hint}")
+    domain, domain_path = domains[indices[0]], f"failureDomains[{indices[0]}]"
+    if len(indices) > 1:
+        raise ScenarioError(f"failureDomains[{indices[1]}].name", f"{name!r} is already the name of {domain_path}")
+    names = [node.name for node in nodes]
+    for index, node in enumerate(domain.nodes):
+        others = [other for other in names if other not in domain.nodes] or names
+        if node not in names:
+            raise ScenarioError(
+                f"{domain_path}.nodes[{index}]", f"node {node!r} not found; {unknown_name(node, others)}"
+            )
+    check_node_labels(domain.node_selector, nodes, f"{domain_path}.nodeSelector")
+    rows = [row for row, node in enumerate(nodes) if domain.has(node)]
+    if not rows:
+        raise ScenarioError(f"{domain_path}.nodeSelector", "no node has all these labels")
+    return rows
+
+
+def check_node_labels(labels: Mapping[str, str], nodes: Sequence[Node], path: str) -> None:
+    """Raise ScenarioError for a key or a value of *labels* that none of *nodes* has."""
+    for key, value in labels.items():
+        values = sorted({node.labels[key] for node in nodes if key in node.labels})
+        if not values:
+            keys = sorted({key for node in nodes for key in node.labels})
+            raise ScenarioError(path, f"node label {key!r} not found; {unknown_name(key, keys)}")
+        if value not in values:
+            raise ScenarioError(f"{path}.{key}", f"no node has {key} set to {value!r}; {unknown_name(value, values)}")
+
+
+DOMAIN = "FailureDomain"  # defined in a Model
+KINDS = {  # command-line spellings, including kubectl's short names
     "Node": ("node", "no", "nodes"),
     "Zone": ("zone", "zones"),
     "Region": ("region", "regions"),
@@ -43,13 +80,13 @@ KINDS = {  # as the command line writes them, with kubectl's short forms
     "NetworkPolicy": ("netpol", "networkpolicy", "networkpolicies"),
     "Namespace": ("ns", "namespace", "namespaces"),
 }
-SHORT_NAMES = {  # of kinds that other APIs add, as these define them
+SHORT_NAMES = {  # short names of custom resources
     "CloneSet": "clone",  # github.com/openkruise/kruise: apis/apps/v1alpha1/cloneset_types.go
     "DeploymentConfig": "dc",  # docs.openshift.com: oc get dc
     "Rollout": "ro",  # github.com/argoproj/argo-rollouts: pkg/apis/rollouts/v1alpha1/types.go
 }
 LABELS = {"Zone": ZONE_LABELS, "Region": REGION_LABELS}
-HASHES = {  # labels by which the pods of a ReplicaSet tell what made it; the value ends its name
+HASHES = {  # ReplicaSet pod labels that reveal the owner's kind; the value is the suffix of the ReplicaSet's name
     "pod-template-hash": "Deployment",
     "rollouts-pod-template-hash": "Rollout",
 }
@@ -57,9 +94,9 @@ HASHES = {  # labels by which the pods of a ReplicaSet tell what made it; the va
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Target(NamespacedName):
-    """One object of the cluster with the rows of the *nodes*, *owners* or *pods* that it stands for.
+    """A named object, with the row indices of the ``nodes``, ``owners`` or ``pods`` that it covers.
 
-    ``like`` is the kind that gxsim takes it for, where that is another one: StatefulSet for a StrimziPodSet.
+    ``like`` is the kind that gxsim simulates it as, if that differs: StatefulSet for a StrimziPodSet.
     """
 
     kind: str
@@ -72,7 +109,7 @@ class Target(NamespacedName):
 
     @property
     def written(self) -> str:
-        """How it is named without any doubt: ``shop/deploy/cart``, ``zone/a``."""
+        """The unambiguous name, such as ``shop/deploy/cart`` or ``zone/a``."""
         kind = KINDS.get(self.kind, (self.kind.lower(),))[0]
         return "/".join(part for part in (self.namespace, kind, self.name) if part)
 
@@ -80,21 +117,20 @@ class Target(NamespacedName):
 def find_target(
     state: ClusterState, text: str, namespace: str = "", *, domains: Sequence[FailureDomain] = ()
 ) -> Target:
-    """The object that *text* means: ``worker-2``, ``deploy/cart``, ``shop/cart`` or ``shop/deploy/cart``.
+    """Resolve a name such as ``worker-2``, ``deploy/cart``, ``shop/cart`` or ``shop/deploy/cart``.
 
-    The kind may also stand first, or as ``kubectl get -o name`` writes it: ``deployment.apps/cart``. Only objects of
-    *namespace*, where it is given, nodes and failure *domains*. Raises ScenarioError with the nearest name, or with all
-    objects of this name.
+    The kind may also come first or include its group, as in ``deployment.apps/cart``. A *namespace* restricts the
+    namespaced objects. Raises ScenarioError for an unknown or ambiguous name, or an object without pods.
     """
     known = [target for target in targets(state) if namespace in ("", target.namespace) or target.nodes]
     known += [Target(kind=DOMAIN, name=name) for name in dict.fromkeys(domain.name for domain in domains)]
-    makers = [target for target in _makers(state) if namespace in ("", target.namespace)]
-    target = choose(text, known) or choose(text, makers)
+    absent_owners = [target for target in _makers(state) if namespace in ("", target.namespace)]
+    target = choose(text, known) or choose(text, absent_owners)
     if target is None:
         refuse_if_left_out(state.cluster.notes, text)
         if any(means(text, target) for target in _without_selector(state) if namespace in ("", target.namespace)):
             raise ScenarioError(text, "the Service has no selector and no known endpoint pods")
-        raise ScenarioError(text, f"not found in the input; {_nearest(text, [*known, *makers])}")
+        raise ScenarioError(text, f"not found in the input; {_nearest(text, [*known, *absent_owners])}")
     if target.kind == DOMAIN:
         return replace(target, nodes=tuple(domain_rows(target.name, domains, state.nodes, text)))
     if target.nodes:
@@ -107,7 +143,7 @@ def find_target(
 
 
 def find_node(state: ClusterState, text: str) -> int:
-    """The row of the node that *text* means: ``worker-2``, ``node/worker-2``. Raises ScenarioError."""
+    """Return the row index of the node named by ``worker-2`` or ``node/worker-2``. Raises ScenarioError."""
     target = choose(text, (target for target in targets(state) if target.kind == "Node"))
     if target is None:
         raise ScenarioError(text, f"node not found; {unknown_name(text, list(state.node_index))}")
@@ -115,11 +151,11 @@ def find_node(state: ClusterState, text: str) -> int:
 
 
 def find_pods(state: ClusterState, text: str) -> tuple[int, ...]:
-    """Rows of the active pods that *text* means: one pod, or those of a workload. Raises ScenarioError."""
+    """Return the row indices of the named pod, or of the named workload's active pods. Raises ScenarioError."""
     known = [target for target in targets(state) if target.kind == "Pod" or target.owners]
     workloads = [target for target in known if target.owners and means(text, target)]
-    having = [target for target in workloads if _pods(state, target)]
-    target = choose(text, (target for target in known if not target.owners)) or choose(text, having)
+    with_pods = [target for target in workloads if _pods(state, target)]
+    target = choose(text, (target for target in known if not target.owners)) or choose(text, with_pods)
     target = target or choose(text, _makers(state))
     if target is None and workloads:
         raise ScenarioError(text, f"the {workloads[0].kind} has no pods")
@@ -130,28 +166,31 @@ def find_pods(state: ClusterState, text: str) -> tuple[int, ...]:
 
 
 def choose(text: str, known: Iterable[Target], where: Argument | None = None) -> Target | None:
-    """The one of *known* that *text* means; None where there is none.
+    """Return the target in *known* that *text* names, or None.
 
-    Raises ScenarioError, about *where* or *text*, with what to write if there are several.
+    If several match, raise ScenarioError at *where* or *text* with their qualified names.
     """
     matches = [target for target in known if means(text, target)]
     if len(matches) > 1:
-        spaces = len({target.namespace for target in matches}) > 1
-        ways = [target.written if spaces else target.written.removeprefix(f"{target.namespace}/") for target in matches]
-        raise ScenarioError(where or text, f"matches {len(matches)} objects; use {' or '.join(ways)}")
+        spans_namespaces = len({target.namespace for target in matches}) > 1
+        names = [
+            target.written if spans_namespaces else target.written.removeprefix(f"{target.namespace}/")
+            for target in matches
+        ]
+        raise ScenarioError(where or text, f"matches {len(matches)} objects; use {' or '.join(names)}")
     return matches[0] if matches else None
 
 
 def targets(state: ClusterState) -> Iterator[Target]:
-    """Every object that can be named, nodes first, and without the pods of each."""
+    """Yield every object that can be named, nodes first. ``pods`` is not filled in."""
     for row, node in enumerate(state.nodes):
         yield Target(kind="Node", name=node.name, nodes=(row,))
     for kind in LABELS:
-        places: dict[str, list[int]] = {}
+        rows_by_location: dict[str, list[int]] = {}
         for row, node in enumerate(state.nodes):
-            if place := place_of(node, kind):
-                places.setdefault(place, []).append(row)
-        yield from (Target(kind=kind, name=name, nodes=tuple(rows)) for name, rows in places.items())
+            if location := place_of(node, kind):
+                rows_by_location.setdefault(location, []).append(row)
+        yield from (Target(kind=kind, name=name, nodes=tuple(rows)) for name, rows in rows_by_location.items())
     yield from _of_owners((index, _itself(owner)) for index, owner in enumerate(state.owners) if not owner.deleted)
     for service in state.cluster.services:
         if service.selector is not None or service.endpoints:
@@ -163,12 +202,12 @@ def targets(state: ClusterState) -> Iterator[Target]:
 
 
 def place_of(node: Node, kind: str) -> str:
-    """The Zone or the Region of *node*, as *kind* says; empty without one."""
+    """Return the zone or region of *node*, or "". *kind* is Zone or Region."""
     return next((node.labels[label] for label in LABELS[kind] if label in node.labels), "")
 
 
 def _of_owners(named: Iterable[tuple[int, Target]]) -> Iterator[Target]:
-    """One Target for all owners of one name: pods with volumes of their own have an owner each."""
+    """Merge the owner rows that share a target. Pods with their own volumes each have a separate owner row."""
     rows: dict[Target, list[int]] = {}
     for index, target in named:
         rows.setdefault(target, []).append(index)
@@ -176,37 +215,37 @@ def _of_owners(named: Iterable[tuple[int, Target]]) -> Iterator[Target]:
 
 
 def _itself(owner: Owner) -> Target:
-    """The name of a workload; what gxsim assumed for the pods of another controller has that one's."""
-    made_by = owner.workload.owner
-    if made_by is None or owner.workload.selector is not None or made_by.kind == owner.kind:
+    """Return the target that names *owner*. A stand-in for an unknown controller takes that controller's name."""
+    reference = owner.workload.owner
+    if reference is None or owner.workload.selector is not None or reference.kind == owner.kind:
         kind = owner.kind_in_cluster
         like = "" if kind == owner.kind else owner.kind
         return Target(kind=kind, name=owner.name, namespace=owner.namespace, like=like)
-    return Target(kind=made_by.kind, name=made_by.name, namespace=owner.namespace, like=owner.kind)
+    return Target(kind=reference.kind, name=reference.name, namespace=owner.namespace, like=owner.kind)
 
 
 def top_controller(owner: Owner) -> Target:
-    """What decides about a workload without a parent: the object that made it, in the input or not, else itself."""
+    """Return the object that controls a top-level workload, even if it is not in the input, or else the workload."""
     return _maker(owner) or _itself(owner)
 
 
 def workload_target(owner: Owner) -> Target:
-    """The name of a workload without a parent; ReplicaSets that the input has alone bear that of what made them."""
+    """Return the target that names a top-level workload. An orphaned ReplicaSet takes its controller's name."""
     return top_controller(owner) if owner.kind == "ReplicaSet" else _itself(owner)
 
 
 def _makers(state: ClusterState) -> Iterator[Target]:
-    """What made workloads of the input and is not in it itself, such as the Rollout of ReplicaSets."""
-    tops = ((index, owner) for index, owner in enumerate(state.owners) if owner.parent == NO_OWNER)
-    named = ((index, _maker(owner)) for index, owner in tops if not owner.deleted)
+    """Yield the controllers that own workloads but are not in the input, such as the Rollout of ReplicaSets."""
+    top_level = ((index, owner) for index, owner in enumerate(state.owners) if owner.parent == NO_OWNER)
+    named = ((index, _maker(owner)) for index, owner in top_level if not owner.deleted)
     return _of_owners((index, target) for index, target in named if target is not None)
 
 
 def _maker(owner: Owner) -> Target | None:
-    """What a workload's owner reference names, or the hash that ends the name of a ReplicaSet."""
-    made_by, labels = owner.workload.owner, owner.template.labels
-    if made_by is not None and (made_by.kind, made_by.name) != (owner.kind, owner.name):
-        return Target(kind=made_by.kind, name=made_by.name, namespace=owner.namespace)
+    """Return a workload's controller from its owner reference or its ReplicaSet's hash suffix, or None."""
+    reference, labels = owner.workload.owner, owner.template.labels
+    if reference is not None and (reference.kind, reference.name) != (owner.kind, owner.name):
+        return Target(kind=reference.kind, name=reference.name, namespace=owner.namespace)
     for label, kind in HASHES.items():
         if owner.kind == "ReplicaSet" and label in labels and owner.name.endswith(f"-{labels[label]}"):
             name = owner.name.removesuffix(f"-{labels[label]}")
@@ -215,21 +254,21 @@ def _maker(owner: Owner) -> Target | None:
 
 
 def _without_selector(state: ClusterState) -> Iterator[Target]:
-    """Services without a selector of which no pod is known, or that are another name (ExternalName)."""
+    """Yield the selectorless Services without known pods, including ExternalName Services."""
     for service in state.cluster.services:
         if service.selector is None and not service.endpoints:
             yield Target(kind="Service", name=service.name, namespace=service.namespace)
 
 
 def _pods(state: ClusterState, target: Target) -> tuple[int, ...]:
-    """Rows of the active pods that a workload owns or a Service selects, or of the pod itself."""
+    """Return the row indices of the active pods of a workload or Service, or that of the pod itself."""
     active = np.flatnonzero(state.pod_active).tolist()
     if target.owners:
-        meant = set(target.owners)
+        owner_rows = set(target.owners)
         for index, owner in enumerate(state.owners):  # a ReplicaSet comes after its Deployment
-            if owner.parent in meant:
-                meant.add(index)
-        return tuple(pod for pod in active if int(state.pod_owner[pod]) in meant)
+            if owner.parent in owner_rows:
+                owner_rows.add(index)
+        return tuple(pod for pod in active if int(state.pod_owner[pod]) in owner_rows)
     if target.kind == "Pod":
         return tuple(pod for pod in active if state.pod_key(pod) == f"{target.namespace}/{target.name}")
     service = next(s for s in state.cluster.services if (s.namespace, s.name) == (target.namespace, target.name))
@@ -237,67 +276,74 @@ def _pods(state: ClusterState, target: Target) -> tuple[int, ...]:
 
 
 def means(text: str, target: Target) -> bool:
-    """Whether *text* names *target*, in any of the ways of ``find_target``."""
+    """Return True if *text* names *target* in any spelling that ``find_target`` accepts."""
     *before, name = text.split("/")
     if name != target.name or len(before) > 2:
         return False
     kinds = (target.kind, target.like) if target.like else (target.kind,)
     if len(before) == 2:
-        ways = ((target.namespace, before[1], before[0]), (target.namespace, before[0], before[1]))
-        return any(space == written and any(is_kind(word, kind) for kind in kinds) for space, word, written in ways)
+        return any(
+            namespace == target.namespace and any(is_kind(word, kind) for kind in kinds)
+            for namespace, word in (before, before[::-1])
+        )
     return not before or before[0] == target.namespace or any(is_kind(before[0], kind) for kind in kinds)
 
 
 def names_workload(text: str, owner: Owner) -> bool:
-    """Whether *text* names the workload *owner*, or what made it, in any of the ways of ``find_target``."""
-    as_kept = Target(kind=owner.kind, name=owner.name, namespace=owner.namespace)
-    return any(means(text, target) for target in (as_kept, _itself(owner), _maker(owner)) if target is not None)
+    """Return True if *text* names the workload *owner* or its controller."""
+    as_simulated = Target(kind=owner.kind, name=owner.name, namespace=owner.namespace)
+    return any(means(text, target) for target in (as_simulated, _itself(owner), _maker(owner)) if target is not None)
 
 
 def is_kind(word: str, kind: str) -> bool:
-    """Whether *word* is a name of *kind*, with or without its group: ``deploy``, ``deployments.apps``.
+    """Return True if *word* is a spelling of *kind*, such as ``deploy`` or ``deployments.apps``.
 
-    The group of a custom kind is not known, so any is taken.
+    Any group is accepted for a custom kind, because its real group is unknown.
     """
     name, _, group = word.lower().partition(".")
-    own = kind.lower()
-    if name not in KINDS.get(kind, (own, f"{own}s", SHORT_NAMES.get(kind, own))):
+    singular = kind.lower()
+    if name not in KINDS.get(kind, (singular, f"{singular}s", SHORT_NAMES.get(kind, singular))):
         return False
-    known = API_KINDS.get(kind)
-    return not group or known is None or group in (known.group, *(f"{v}.{known.group}" for v in known.versions))
+    api_kind = API_KINDS.get(kind)
+    return (
+        not group
+        or api_kind is None
+        or group in (api_kind.group, *(f"{v}.{api_kind.group}" for v in api_kind.versions))
+    )
 
 
 def is_of_cluster(text: str) -> bool:
-    """Whether *text* begins with a kind whose objects have no namespace: ``node/worker-2``."""
+    """Return True if *text* starts with a cluster-scoped kind, as in ``node/worker-2``."""
     word, slash, _ = text.partition("/")
     return bool(slash) and any(is_kind(word, kind.name) for kind in API_KINDS.values() if not kind.namespaced)
 
 
 def _nearest(text: str, known: Sequence[Target]) -> str:
-    """The nearest name, written as *text* is, or in full where that alone says which object is meant."""
-    if "=" in text and (meant := _by_label(text, known)):
-        return f"did you mean {meant!r}?"
+    """Return an error hint with the closest name, qualified if it would be ambiguous, or else the node names."""
+    if "=" in text and (by_label := _by_label(text, known)):
+        return f"did you mean {by_label!r}?"
     nodes = [target.name for target in known if target.kind == "Node"]
     near = [name for name in nodes if name.startswith(f"{text}.")][:1] or get_close_matches(text, nodes, n=1)
     if not near:
-        spelt: dict[str, list[Target]] = {}
+        by_spelling: dict[str, list[Target]] = {}
         for target in known:
-            for name in _spellings(target) if "/" in text else [target.name] * (target.kind != "Pod"):
-                spelt.setdefault(name, []).append(target)
-        near = get_close_matches(text, list(spelt), n=1)
-        if near and len(spelt[near[0]]) > 1:
-            near = get_close_matches(text, [target.written for target in spelt[near[0]]], n=1, cutoff=0.0)
+            if "/" in text:
+                for name in _spellings(target):
+                    by_spelling.setdefault(name, []).append(target)
+            elif target.kind != "Pod":
+                by_spelling.setdefault(target.name, []).append(target)
+        near = get_close_matches(text, list(by_spelling), n=1)
+        if near and len(by_spelling[near[0]]) > 1:
+            near = get_close_matches(text, [target.written for target in by_spelling[near[0]]], n=1, cutoff=0.0)
     if near:
         return f"did you mean {near[0]!r}?"
-    return (
-        f"available nodes: {', '.join(nodes[:6])}{' …' if len(nodes) > 6 else ''}"
-        if nodes
-        else "the input has no nodes"
-    )
+    if not nodes:
+        return "the input has no nodes"
+    return f"available nodes: {', '.join(nodes[:6])}{' …' if len(nodes) > 6 else ''}"
 
 
 def _by_label(text: str, known: Sequence[Target]) -> str:
-    """``zone/b`` for ``topology.kubernetes.io/zone=b`` or ``zone=b``, or the nearest of its kind; else nothing."""
+    """Translate a label such as ``topology.kubernetes.io/zone=b`` to the closest target, ``zone/b``, or ""."""
     key, _, value = text.partition("=")
     word = key.rpartition("/")[2].replace("hostname", "node")
     of_kind = {target.name: target.written for target in known if is_kind(word, target.kind)}
@@ -305,7 +351,7 @@ def _by_label(text: str, known: Sequence[Target]) -> str:
 
 
 def _spellings(target: Target) -> list[str]:
-    """How a name with a ``/`` may be written."""
+    """Return the spellings of *target* that contain a slash."""
     if not target.namespace:
         return [target.written]
     return [target.written, target.written.partition("/")[2], f"{target.namespace}/{target.name}"]

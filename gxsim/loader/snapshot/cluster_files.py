@@ -1,4 +1,4 @@
-"""What a file says of the cluster that its objects come from: their uids, nodes, and what they name of each other."""
+"""Collect the evidence in a file about which cluster it came from: uids, nodes and cross-references."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -16,24 +16,41 @@ from gxsim.model.k8s.snapshot_header import CLUSTER_NAMESPACE
 
 Object = Mapping[str, Any]
 
-WITH_STATUS = (*WORKLOADS, "PodDisruptionBudget")  # by which an untouched export of another cluster is known
-# RFC 5737: they stand in for public addresses, though Python counts them as private.
+WITH_STATUS = (*WORKLOADS, "PodDisruptionBudget")  # kinds whose status reveals an unedited export
+# RFC 5737 ranges stand in for public addresses, although Python treats them as private.
 FOR_DOCUMENTATION = tuple(map(ip_network, ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24")))
 
 
 @dataclass(slots=True)
 class ClusterFile:
-    """What a file says of its cluster; a folder with a file for each object counts as one.
+    """The identifying facts in one file. A folder with one file per object counts as a single file.
 
-    ``cluster`` is the uid of kube-system, ``context`` the one of kubectl that the file names; either may be empty.
-    ``uids`` are those of its objects and of their owners, ``node_uids`` those of Nodes by name, some known from static
-    pods only. ``workloads``, with budgets among them, are named by kind, namespace and name, and so are the
-    ``controllers`` of its objects, with their uids. ``host_ips`` are the addresses that pods give of their nodes.
-    ``seen_unix_s`` is the newest time on its Nodes, ``api_uid`` the uid of the API server's own Service. ``referred``
-    are the uids of its pods, claims and Services by name, ``references`` those in its EndpointSlices and volumes.
-    ``pod_nodes`` and ``claim_nodes`` are the nodes on which its pods and those with its claims run, ``volume_hosts``
-    the host names from which alone the volumes of claims can be reached. It ``is_state`` if a server returned its
-    objects with their identity.
+    Attributes
+    ----------
+    cluster, context
+        The uid of kube-system and the kubectl context. Either may be empty.
+    node_uids
+        Node uids by name. Some are known only from static pods.
+    workloads
+        Workloads and PDBs, keyed by ``Kind namespace/name``.
+    controllers
+        The uids of the owners of its objects, with the same keys.
+    host_ips
+        Node addresses as reported by pods, by node name.
+    uids
+        The uids of its objects, their owners and the objects they reference.
+    seen_unix_s
+        The newest timestamp on its Nodes.
+    api_uid
+        The uid of the Service ``default/kubernetes``.
+    referred, references
+        The uids of its pods, PVCs and Services, and the uids that its endpoints and PVs point to.
+    pod_nodes, claim_nodes
+        The node of each running pod, and of each PVC that such a pod mounts.
+    volume_hosts
+        The only host names from which each PVC's volume is reachable.
+    is_state
+        True if any object has a uid or resourceVersion.
     """
 
     name: str
@@ -55,9 +72,10 @@ class ClusterFile:
     is_state: bool = False
 
     def add(self, obj: Object) -> None:
+        """Record the identifying facts of *obj*."""
         kind, metadata = obj["kind"], obj["metadata"]
         name, uid = str(metadata.get("name")), str(metadata.get("uid") or "")
-        references = {_key(one): one["uid"] for one in _references(obj) if one.get("uid")}
+        references = {_key(reference): reference["uid"] for reference in _references(obj) if reference.get("uid")}
         self.references |= references
         self.is_state |= is_returned(obj)
         self.uids |= {uid} - {""} | owner_uids(obj) | {*references.values()}
@@ -84,7 +102,7 @@ class ClusterFile:
             self.workloads[f"{kind} {namespace_of(obj)}/{name}"] = obj
 
     def _add_pod(self, pod: Object) -> None:
-        """Note where *pod* runs, and with it its claims."""
+        """Record the node of *pod* and of its PVCs."""
         status, node = pod.get("status") or {}, pod["spec"].get("nodeName")
         if status.get("hostIP"):
             self.host_ips[node] = status["hostIP"]
@@ -96,18 +114,18 @@ class ClusterFile:
                 self.claim_nodes[f"PersistentVolumeClaim {namespace_of(pod)}/{claim['claimName']}"] = node
 
     def is_same_cluster(self, other: "ClusterFile") -> bool:
-        """Whether both are known to show one cluster: by kube-system, by a node, or by any other object."""
+        """Return True if both files provably show one cluster: by kube-system, a shared uid or a shared node."""
         if self.cluster and other.cluster:
             return self.cluster == other.cluster
         if not self.uids.isdisjoint(other.uids):
             return True
-        # Without uids the second in which a node was made stands for it.
+        # Without uids, a node's creation time identifies it.
         common = (self.nodes.keys() & other.nodes.keys()) - (self.node_uids.keys() & other.node_uids.keys())
         times = [(created(self.nodes[name]), created(other.nodes[name])) for name in common]
         return any(first and first == second for first, second in times)
 
     def signs(self, *, addresses: bool) -> Iterator[str]:
-        """What another file of this cluster may have, too: uids, and *addresses* of nodes."""
+        """Yield the values that another file of this cluster may share: uids and, with *addresses*, node addresses."""
         yield from self.uids | {self.cluster} - {""}
         if addresses:
             nodes = {name: address for name, node in self.nodes.items() if (address := internal_ip(node))}
@@ -118,16 +136,16 @@ _NOTHING_SAID = ClusterFile("")
 
 
 def fits_any_cluster(document: Document) -> bool:
-    """Whether *document* says nothing by which a cluster is known, as most manifests do."""
+    """Return True if nothing in *document* identifies a cluster, as in most manifests."""
     file = ClusterFile("")
-    with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
+    with suppress(*READ_ERRORS):  # a malformed object is reported when it is parsed
         file.add(document.value)
-    file.workloads.clear()  # they count by their uids
+    file.workloads.clear()  # only their uids identify a cluster
     return not document.is_live and file == _NOTHING_SAID
 
 
 def cluster_uid(document: Document) -> str:
-    """The uid of kube-system that *document* gives: the header of its snapshot, or the Namespace itself."""
+    """Return the uid of kube-system from the snapshot header or the Namespace object, or ""."""
     if document.origin and document.origin.cluster:
         return document.origin.cluster
     value = document.value
@@ -138,8 +156,8 @@ def cluster_uid(document: Document) -> str:
 
 
 def internal_ip(node: Object) -> str:
-    """The private address of *node*, which its kubelet gives as ``hostIP`` of its pods; empty without a single one."""
-    with suppress(*READ_ERRORS):  # written by hand
+    """Return the node's only private InternalIP, which its pods report as ``hostIP``, or ""."""
+    with suppress(*READ_ERRORS):  # a hand-written Node may be malformed
         listed = (node.get("status") or {}).get("addresses") or ()
         addresses = [address["address"] for address in listed if address["type"] == "InternalIP"]
         if len(addresses) == 1 and (only := ip_address(addresses[0])).is_private:
@@ -148,21 +166,21 @@ def internal_ip(node: Object) -> str:
 
 
 def _only_hosts(volume: Object) -> Sequence[str]:
-    """The host names to which *volume* is bound, as local ones are; empty where others can reach it."""
+    """Return the host names that a local *volume* is pinned to, or () if it is not pinned."""
     terms = ((volume["spec"].get("nodeAffinity") or {}).get("required") or {}).get("nodeSelectorTerms") or ()
     rules = [rule for term in terms for rule in term.get("matchExpressions") or ()] if len(terms) == 1 else []
     return next((rule["values"] for rule in rules if (rule["key"], rule["operator"]) == (HOSTNAME, "In")), ())
 
 
 def _references(obj: Object) -> Iterator[Object]:
-    """The pods and claims that an object of the network or storage names with their uids."""
+    """Yield the references to pods or PVCs in a PV, EndpointSlice or Endpoints object."""
     if obj["kind"] == "PersistentVolume":
         yield {"kind": "PersistentVolumeClaim", **(obj["spec"].get("claimRef") or {})}
     elif obj["kind"] == "EndpointSlice":
-        yield from (one.get("targetRef") or {} for one in obj.get("endpoints") or ())
+        yield from (endpoint.get("targetRef") or {} for endpoint in obj.get("endpoints") or ())
     elif obj["kind"] == "Endpoints":
         for subset in obj.get("subsets") or ():
-            yield from (one.get("targetRef") or {} for one in subset.get("addresses") or ())
+            yield from (endpoint.get("targetRef") or {} for endpoint in subset.get("addresses") or ())
 
 
 def _key(reference: Object) -> str:
@@ -174,7 +192,7 @@ def owner_uids(obj: Object) -> set[str]:
 
 
 def exists(node: Object) -> bool:
-    """Whether *node* has been in a cluster: a server gave it its uid, or something happened to it at some time."""
+    """Return True if *node* came from a cluster, because it has a uid or a timestamp."""
     return bool(node["metadata"].get("uid") or newest_unix_s(node))
 
 

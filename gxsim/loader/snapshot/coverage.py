@@ -1,4 +1,4 @@
-"""What exported objects do not cover: namespaces that only some files hold, and pods that no status counts."""
+"""Find gaps in an export: kinds that cover only some namespaces, and replicas that no status counts."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -13,10 +13,10 @@ from gxsim.util.units import counted
 
 
 def partial_kinds(documents: Iterable[Document]) -> dict[str, frozenset[str]]:
-    """The kinds that the snapshots among *documents* have for some namespaces only, and with pods in which they do not.
+    """Map each kind that was exported for only some namespaces to the omitted namespaces that have pods.
 
-    A file of ``gxsim snapshot`` says what it covers. Any other that has pods covers the namespaces of its objects, as
-    ``kubectl get -n`` writes it; one without pods covers all, as what it was limited to cannot be known.
+    A ``gxsim snapshot`` file declares its scope. Any other file with pods covers the namespaces of its objects, as with
+    ``kubectl get -n``. A file without pods is assumed to cover all, because its scope is unknown.
     """
     files: dict[str, dict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
     origins = {}
@@ -38,18 +38,18 @@ def partial_kinds(documents: Iterable[Document]) -> dict[str, frozenset[str]]:
 
 
 def notes_on_lacking_pods(cluster: Cluster, documents: Iterable[Document]) -> Iterator[Note]:
-    """A note for each exported workload that asks for more replicas than its status counts, as after an edit.
+    """Yield a note for each exported workload with more replicas in its spec than in its status, as after an edit.
 
-    There is none where the status says why, and beside manifests, whose rollout also makes these pods.
+    There is none if the status explains the gap, or if manifests start a rollout, which creates those pods.
     """
     if cluster.changes_snapshot:
         return
-    for document in (one for one in documents if one.kind in ("Deployment", "StatefulSet")):
+    for document in (document for document in documents if document.kind in ("Deployment", "StatefulSet")):
         desired, present = (value_at(document.value, (part, "replicas")) for part in ("spec", "status"))
         if not (desired.isdecimal() and present.isdecimal() and int(present) < int(desired)):
             continue
         key = (document.kind, namespace_of(document.value), value_at(document.value, ("metadata", "name")))
-        workload = next((one for one in cluster.workloads if one.full_key == key), None)
+        workload = next((workload for workload in cluster.workloads if workload.full_key == key), None)
         if workload and workload.created_unix_s is not None and not (workload.refused and workload.refused.problem):
             reason = f"starts with the {counted(int(present), 'pod')} in its status, not the {desired} in spec.replicas"
             reason += "; remove status, uid and creationTimestamp to treat it as a manifest"

@@ -1,9 +1,9 @@
-"""Exports of one cluster from different times: what the newest one shows holds, and what it lacks no longer exists.
+"""Reconcile exports of one cluster from different times. The newest state wins, and deleted objects are dropped.
 
-An export may have been limited to some namespaces, labels, phases or a node. So a pod that only an older file has is
-known to be gone only if whatever selected the pods of the newer file would have selected it, too. Where a workload has
-more pods than it wants, the newest file with pods of it decides which of them exist. A node is gone only if no pod is
-left on it, as Nodes in a file of their own may be some that were exported to be edited.
+An export may be filtered by namespace, label, phase or node. A pod that only an older file has is therefore assumed
+deleted only if the newer file's filter would have matched it. If a workload has more pods than it wants, the newest
+file with its pods decides which exist. A node is assumed deleted only if no pod is left on it, because a separate file
+of Nodes may be a selection that was exported for editing.
 """
 
 from collections import defaultdict
@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import namespace_of
-from gxsim.kube.apiserver.identity import Identity, identity
+from gxsim.kube.apiserver.kinds import Identity, identity
 from gxsim.loader.apply.applied import OVER
 from gxsim.loader.apply.earlier_states import WITH_GENERATION, is_earlier, is_untouched
 from gxsim.loader.files.documents import Document, subject_of
@@ -24,14 +24,14 @@ from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.util.units import listed
 
 _BY_CONTROLLERS = (HASH_LABEL, REVISION_LABEL, "pod-template-generation")  # labels that differ between revisions
-_WORKLOADS = ("Deployment", "ReplicaSet", "StatefulSet")  # whose number of pods does not depend on the nodes
+_WORKLOADS = ("Deployment", "ReplicaSet", "StatefulSet")  # their pod count does not depend on the nodes
 
 Object = Mapping[str, Any]
 
 
 @dataclass(slots=True)
 class _Export:
-    """The objects of one file as a server returned them, by kind and identity, and the newest time in them."""
+    """The live objects of one file, by kind and identity, and their newest timestamp."""
 
     file: str
     newest_unix_s: float = 0.0
@@ -43,13 +43,13 @@ class _Export:
 
     @property
     def is_snapshot(self) -> bool:
-        """Whether it has Nodes and Pods, which no label and no field selects together."""
+        """True if it has both Nodes and Pods, which no filtered export would."""
         return "Node" in self.kinds and "Pod" in self.kinds
 
 
 @dataclass(frozen=True, slots=True)
 class _Outdated:
-    """A *document* that *newer* shows to be over: it has a newer state of the object, or the object is *gone*."""
+    """A ``document`` of the ``older`` export that ``newer`` supersedes. ``gone`` means that the object was deleted."""
 
     document: Document
     older: _Export
@@ -60,10 +60,9 @@ class _Outdated:
 def without_outdated(
     documents: Sequence[Document], notes: list[Note], files: Mapping[str, ClusterFile]
 ) -> list[Document]:
-    """*documents* without the objects, and states of objects, that a newer file of the same cluster shows to be over.
+    """Return *documents* without the objects and states that a newer file of the same cluster supersedes.
 
-    *notes* receives what no longer exists, and which snapshots are older than another. *files* says what each file
-    tells of its cluster.
+    *notes* receives the deletions and superseded snapshots. *files* has the cluster evidence of each file.
     """
     if len({document.file for document in documents if document.is_live}) < 2:
         return list(documents)
@@ -77,7 +76,7 @@ def without_outdated(
     _put_in_order(earlier.values())
     exports.sort(key=lambda export: export.newest_unix_s)
     outdated = earlier | {id(entry.document): entry for entry in _replaced(exports)}
-    # A single pod may have been asked for by its name.
+    # A single pod may have been fetched by name.
     for newer in (export for export in exports if export.is_snapshot or len(export.pods) > 1):
         for older in exports:
             if older.newest_unix_s < newer.newest_unix_s and _are_comparable(older, newer, files):
@@ -92,7 +91,7 @@ def without_outdated(
 
 
 def _exports(documents: Iterable[Document]) -> list[_Export]:
-    """What each file has of a running cluster."""
+    """Group the live objects in *documents* by file."""
     by_file: dict[str, _Export] = {}
     for document in documents:
         if document.is_live:
@@ -104,37 +103,37 @@ def _exports(documents: Iterable[Document]) -> list[_Export]:
 def _newest_unix_s(export: _Export) -> float:
     newest = 0.0
     for document in (document for objects in export.kinds.values() for document in objects.values()):
-        with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
+        with suppress(*READ_ERRORS):  # a malformed object is reported when it is parsed
             newest = max(newest, newest_unix_s(document.value))
     return newest
 
 
 def _are_comparable(older: _Export, newer: _Export, files: Mapping[str, ClusterFile]) -> bool:
-    """Whether *newer* may show what is over in *older*: two files with Nodes may each have those of one pool."""
+    """Return True if absence from *newer* can mean deletion. Two files of Nodes may just hold different pools."""
     if "Node" not in older.kinds or "Node" not in newer.kinds:
         return True
-    one, other = files.get(older.file), files.get(newer.file)  # overlays are none of the cluster's files
-    return one is not None and other is not None and one.is_same_cluster(other)
+    older_file, newer_file = files.get(older.file), files.get(newer.file)  # overlays are not in files
+    return older_file is not None and newer_file is not None and older_file.is_same_cluster(newer_file)
 
 
 def _earlier(exports: Sequence[_Export]) -> Iterator[_Outdated]:
-    """Untouched workloads in exports, of which another file has a later state."""
+    """Yield the unedited workloads for which another file has a later state."""
     states = defaultdict[Identity, list[tuple[_Export, Document]]](list)
     for export in exports:
         for kind in WITH_GENERATION:
             for key, document in export.kinds.get(kind, {}).items():
                 states[key].append((export, document))
-    for same in states.values():
-        for export, document in same:
-            for newer, later in same:
-                is_state = newer.is_snapshot or is_untouched(later.value)  # else a manifest for this one
+    for versions in states.values():
+        for export, document in versions:
+            for newer, later in versions:
+                is_state = newer.is_snapshot or is_untouched(later.value)  # otherwise it is a manifest to apply
                 if newer is not export and is_state and is_earlier(document.value, later.value):
                     yield _Outdated(document, export, newer, gone=False)
                     break
 
 
 def _put_in_order(earlier: Iterable[_Outdated]) -> None:
-    """Let files count as newer than those with *earlier* states, although nothing in them may have a newer time."""
+    """Make each file count as newer than those with *earlier* workload states, even without a newer timestamp."""
     pairs = {(entry.older.file, entry.newer.file): entry for entry in earlier}
     for (older, newer), entry in pairs.items():
         if (newer, older) not in pairs:
@@ -142,7 +141,7 @@ def _put_in_order(earlier: Iterable[_Outdated]) -> None:
 
 
 def _beside_earlier(exports: Sequence[_Export], earlier: Mapping[int, _Outdated]) -> Iterator[_Outdated]:
-    """The other objects of a file with *earlier* workloads and their pods: pods are not exported to be edited."""
+    """Yield the other objects of a file that has *earlier* workloads and pods. Nobody exports pods to edit them."""
     for export in exports:
         newer = next((entry.newer for entry in earlier.values() if entry.older is export), None)
         if newer is None or export.is_snapshot or not export.pods:
@@ -159,10 +158,10 @@ def _beside_earlier(exports: Sequence[_Export], earlier: Mapping[int, _Outdated]
 
 
 def _replaced(exports: Sequence[_Export]) -> Iterator[_Outdated]:
-    """The older states of objects that several files have.
+    """Yield the older states of the objects that several files have.
 
-    Pods and Nodes change by themselves. Of other objects, and of Nodes in a file of their own, an older state may be an
-    export that was edited to be applied: only that in an older snapshot is replaced.
+    Only pods and the objects of an older snapshot are superseded. Any other older copy may be an export that was edited
+    to be applied.
     """
     states = defaultdict[Identity, list[tuple[_Export, Document]]](list)
     for export in exports:
@@ -170,16 +169,16 @@ def _replaced(exports: Sequence[_Export]) -> Iterator[_Outdated]:
             if kind in ("Node", "Pod") or export.is_snapshot:
                 for key, document in objects.items():
                     states[key].append((export, document))
-    for same in states.values():
-        newest = same[-1][0]
-        for export, document in same:
+    for versions in states.values():
+        newest = versions[-1][0]
+        for export, document in versions:
             is_older = export.newest_unix_s < newest.newest_unix_s
             if is_older and (export.is_snapshot or document.value["kind"] == "Pod"):
                 yield _Outdated(document, export, newest, gone=False)
 
 
 def _missing(older: _Export, newer: _Export) -> Iterator[Document]:
-    """The objects of *older* that *newer* would have if they still existed."""
+    """Yield the objects of *older* that *newer* would contain if they still existed."""
     if older.is_snapshot and newer.is_snapshot:
         for kind, objects in older.kinds.items():
             known = newer.kinds.get(kind, {})
@@ -198,18 +197,18 @@ def _missing(older: _Export, newer: _Export) -> Iterator[Document]:
 def _missing_nodes(
     exports: Sequence[_Export], outdated: Mapping[int, _Outdated], files: Mapping[str, ClusterFile]
 ) -> Iterator[_Outdated]:
-    """The Nodes that a newer file of Nodes lacks: *gone* where no pod is left on them, if that file would have them.
+    """Yield the Nodes that a newer file of Nodes lacks, marked ``gone`` if they are empty and it would have had them.
 
-    It would if the missing one has all labels that its Nodes have in common, or if the pods that it had are gone, too.
+    It would if the Node has all labels common to that file's Nodes, or if the Node's pods are outdated too.
     """
-    before, occupied = set[str](), set[str]()
+    vacated, occupied = set[str](), set[str]()
     for export in exports:
         for pod in export.pods.values():
-            (before if id(pod) in outdated else occupied).add((pod.value.get("spec") or {}).get("nodeName") or "")
+            (vacated if id(pod) in outdated else occupied).add((pod.value.get("spec") or {}).get("nodeName") or "")
     seen = set(outdated)
     for newer in reversed(exports):
         nodes = newer.kinds.get("Node", {})
-        if len(nodes) < 2 and not newer.is_snapshot:  # one may be asked for by name
+        if len(nodes) < 2 and not newer.is_snapshot:  # a single Node may have been fetched by name
             continue
         common = set() if newer.is_snapshot else set.intersection(*(_selectable(node.value) for node in nodes.values()))
         for older in exports:
@@ -217,7 +216,7 @@ def _missing_nodes(
                 for key, node in older.kinds.get("Node", {}).items():
                     if key not in nodes and id(node) not in seen:
                         seen.add(id(node))
-                        is_covered = key[3] in before or common <= _selectable(node.value)
+                        is_covered = key[3] in vacated or common <= _selectable(node.value)
                         yield _Outdated(node, older, newer, gone=key[3] not in occupied and is_covered)
 
 
@@ -225,15 +224,15 @@ def _phase(pod: Object) -> Any:
     return (pod.get("status") or {}).get("phase")
 
 
-def _selectable(pod: Object) -> set[tuple[str, str]]:
-    """The labels and the node of *pod*, by which ``kubectl get pods`` may have selected it."""
-    labels = pod["metadata"].get("labels") or {}
-    chosen = {(str(name), str(value)) for name, value in labels.items() if name not in _BY_CONTROLLERS}
-    return {*chosen, ("spec.nodeName", str((pod.get("spec") or {}).get("nodeName")))}
+def _selectable(obj: Object) -> set[tuple[str, str]]:
+    """Return the labels and node name by which ``kubectl get`` may have selected *obj*."""
+    labels = obj["metadata"].get("labels") or {}
+    terms = {(str(name), str(value)) for name, value in labels.items() if name not in _BY_CONTROLLERS}
+    return {*terms, ("spec.nodeName", str((obj.get("spec") or {}).get("nodeName")))}
 
 
 def _surplus(exports: Sequence[_Export], outdated: Collection[int]) -> Iterator[_Outdated]:
-    """Pods of older files that a workload has beyond those that it wants."""
+    """Yield the pods from older files of each workload that has more pods than it wants."""
     desired = defaultdict[Key, int](int)
     for _, document in _workloads(exports):
         if id(document) not in outdated:
@@ -249,7 +248,7 @@ def _surplus(exports: Sequence[_Export], outdated: Collection[int]) -> Iterator[
 
 
 def _emptied(exports: Sequence[_Export], outdated: Mapping[int, _Outdated]) -> Iterator[_Outdated]:
-    """Workloads of one file whose pods are all gone: they were deleted, too, or scaled to 0."""
+    """Yield the workloads that only one file has and whose pods are all gone. They were deleted or scaled to 0."""
     pods = _pods_by_workload(exports)
     workloads = defaultdict[Key, list[tuple[_Export, Document]]](list)
     for export, document in _workloads(exports):
@@ -272,7 +271,7 @@ def _workloads(exports: Iterable[_Export]) -> Iterator[tuple[_Export, Document]]
 
 
 def _pods_by_workload(exports: Sequence[_Export]) -> dict[Key, list[tuple[_Export, Document]]]:
-    """The pods of each workload that neither ended nor terminate, those of the newest file last."""
+    """Group the active pods by workload, with those of the newest file last."""
     sets = (document.value for _, document in _workloads(exports) if document.value["kind"] == "ReplicaSet")
     parents = {_key(replica_set): _owner_key(replica_set) for replica_set in sets}
     pods = defaultdict[Key, list[tuple[_Export, Document]]](list)
@@ -290,7 +289,7 @@ def _key(obj: Object) -> Key:
 
 
 def _owner_key(obj: Object) -> Key | None:
-    """The object that controls *obj*, None without one."""
+    """Return the key of the controller of *obj*, or None."""
     for owner in obj["metadata"].get("ownerReferences") or ():
         if owner.get("controller"):
             return str(owner.get("kind")), namespace_of(obj), str(owner.get("name"))
@@ -298,30 +297,30 @@ def _owner_key(obj: Object) -> Key | None:
 
 
 def _replicas(workload: Object) -> int:
-    """The pods that *workload* wants, or has during a rollout."""
+    """Return the larger of a workload's desired and current replicas, which differ during a rollout."""
     counts = ((workload.get(part) or {}).get("replicas") for part in ("spec", "status"))
     return max((number for number in counts if isinstance(number, int)), default=1)
 
 
 def is_active(pod: Object) -> bool:
-    """Whether *pod* has neither ended nor is being deleted."""
+    """Return True if *pod* has not finished and is not being deleted."""
     return _phase(pod) not in OVER and not pod["metadata"].get("deletionTimestamp")
 
 
 def _notes_on_kept_nodes(nodes: Iterable[_Outdated]) -> Iterator[Note]:
-    """A note for each newer file that lacks *nodes* which may still exist."""
+    """Yield a note for each newer file that lacks *nodes* which are assumed to still exist."""
     missing = defaultdict[str, list[Document]](list)
     for node in nodes:
         missing[node.newer.file].append(node.document)
     for file, documents in missing.items():
         names = listed([document.value["metadata"]["name"] for document in documents], 3)
         reason = f"missing from the newer {file}, which may be incomplete; assumed to still exist"
-        subject = f"Node{'s' * (len(documents) > 1)} {names}"
+        subject = f"Nodes {names}" if len(documents) > 1 else f"Node {names}"
         yield Note(category=ASSUMED, subject=subject, reason=reason, source=documents[0].source, files=(file,))
 
 
 def _notes(outdated: Iterable[_Outdated]) -> Iterator[Note]:
-    """A note for each older snapshot, and for each object that no longer exists beside a newer export."""
+    """Yield a note for each deleted object, each superseded snapshot, and each file with superseded objects."""
     snapshots, states = dict[tuple[str, str], None](), defaultdict[tuple[str, str], list[Document]](list)
     for entry in outdated:
         if entry.older.is_snapshot and entry.newer.is_snapshot:

@@ -1,13 +1,13 @@
-"""Whether files come from one cluster: those of two are refused, as what they have together exists nowhere.
+"""Reject input files that come from different clusters, because their union describes no real cluster.
 
-What tells clusters apart, in this order:
+Clusters are told apart by, in this order:
 
-1. the uid of the namespace kube-system, which is as old as its cluster;
-2. nodes of one name with other uids, or without uids with another content;
-3. files that each have nodes of their own, and both run pods on them, the same workload, or one pod CIDR at a time.
+1. the uid of the kube-system namespace, which is as old as the cluster;
+2. nodes with the same name but different uids or, without uids, different content;
+3. files with disjoint nodes that both run pods, have the same workload, or use one pod CIDR at the same time.
 
-The last two count only where no object is in both files: a node is replaced, and a cluster gets new ones. Objects of
-other kinds count by the uids and nodes that they name. Where nothing decides, a note has the files.
+The last two apply only if the files share no object, because clusters replace and add nodes. Other objects count
+through the uids and nodes that they reference. If nothing decides, a note names the files.
 """
 
 from collections import Counter, defaultdict
@@ -43,9 +43,9 @@ from gxsim.util.units import listed, parse_quantity
 
 Object = Mapping[str, Any]
 
-# What no update of a Node may change once it is set (ValidateNodeUpdate in kubernetes pkg/apis/core/validation/
-# validation.go), and what its kubelet reads from the machine and its disk (MachineInfo in pkg/kubelet/nodestatus/
-# setters.go). Capacity, addresses and versions change with the machine, so that time explains them.
+# Node fields that are immutable once set (ValidateNodeUpdate in kubernetes pkg/apis/core/validation/validation.go) or
+# that the kubelet reads from the machine (MachineInfo in pkg/kubelet/nodestatus/setters.go). Capacity, addresses and
+# versions are excluded, because they can change over time.
 _FIXED = {
     "creationTimestamp": ("metadata", "creationTimestamp"),
     "providerID": ("spec", "providerID"),
@@ -54,22 +54,22 @@ _FIXED = {
     "machineID": ("status", "nodeInfo", "machineID"),
 }
 _REGION = ("metadata", "labels", "topology.kubernetes.io/region")
-KERNELS_SHARE = 0.05  # the memory that another kernel may leave of the same machine differs by less
-# Clouds whose controller knows the machines of one region, and deletes Nodes that it does not know once they are not
-# ready (MonitorNodes in kubernetes staging/src/k8s.io/cloud-provider/controllers/nodelifecycle/
-# node_lifecycle_controller.go). Clusters over several regions, as K3s allows, have another providerID, or none.
+KERNELS_SHARE = 0.05  # a different kernel changes a machine's usable memory by less than this
+# Clouds whose controller manages one region and deletes unknown Nodes once they are NotReady (MonitorNodes in
+# kubernetes staging/src/k8s.io/cloud-provider/controllers/nodelifecycle/node_lifecycle_controller.go). Multi-region
+# clusters, which K3s allows, have another providerID or none.
 _OF_ONE_REGION = ("aws", "gce", "azure")
-# Labels of AKS (learn.microsoft.com/azure/aks/use-labels) and eksctl (pkg/apis/eksctl.io/v1alpha5) for all nodes.
+# Set on all nodes by AKS (learn.microsoft.com/azure/aks/use-labels) and eksctl (pkg/apis/eksctl.io/v1alpha5).
 _OF_CLUSTER = ("kubernetes.azure.com/cluster", "alpha.eksctl.io/cluster-name")
-_IN_EACH_CLUSTER = ("Node", "Pod", "Service", "Deployment", "DaemonSet")  # kinds that name what a cluster has once
+_IN_EACH_CLUSTER = ("Node", "Pod", "Service", "Deployment", "DaemonSet")  # kinds that can reveal per-cluster singletons
 TO_APPLY = "pass only one of them, or apply the second with gxsim whatif --apply"
 
 
 def files_of_one_cluster(documents: Sequence[Document], notes: list[Note]) -> dict[str, ClusterFile]:
-    """What each file among *documents* says of its cluster, by the file's name; empty where only one says anything.
+    """Raise ScenarioError if *documents* come from two clusters. Otherwise return each file's evidence, by name.
 
-    Raises ScenarioError where they are of two clusters. *notes* receives which files are taken to be of one without
-    anything that says so.
+    The result is empty if at most one file has evidence. *notes* receives the files that are assumed, without proof, to
+    be from the same cluster.
     """
     origins = _check_kube_system(documents)
     _check_repeated(documents, origins)
@@ -87,17 +87,17 @@ def files_of_one_cluster(documents: Sequence[Document], notes: list[Note]) -> di
         file = files[names[document.file]]
         file.cluster = file.cluster or cluster_uid(document)
         file.context = origins.get(document.file, Origin()).context
-        with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
+        with suppress(*READ_ERRORS):  # a malformed object is reported when it is parsed
             file.add(document.value)
             if document.value["kind"] == "Pod":
                 pods[document.value["spec"].get("nodeName") or ""] |= {file.name} | owner_uids(document.value)
-    for one, other in combinations([file for file in files.values() if file.nodes or file.node_uids], 2):
-        if one.is_same_cluster(other):
+    for first, second in combinations([file for file in files.values() if file.nodes or file.node_uids], 2):
+        if first.is_same_cluster(second):
             continue
-        if difference := next(_differences(one, other), ""):
-            raise _refusal(one.name, other.name, difference, origins)
-        if one.nodes and other.nodes and one.nodes.keys().isdisjoint(other.nodes):
-            _check_pools(one, other, pods, origins)
+        if difference := next(_differences(first, second), ""):
+            raise _refusal(first.name, second.name, difference, origins)
+        if first.nodes and second.nodes and first.nodes.keys().isdisjoint(second.nodes):
+            _check_pools(first, second, pods, origins)
     _check_api_services(files.values(), origins)
     _check_pods(files.values(), origins)
     _check_workloads(files.values(), origins)
@@ -108,12 +108,16 @@ def files_of_one_cluster(documents: Sequence[Document], notes: list[Note]) -> di
 
 
 def _names(documents: Sequence[Document]) -> dict[str, str]:
-    """The name under which the objects of each file count: the file's, or that of a folder with a file for each."""
+    """Map each file to the name it counts under: its own, or its folder's if that has one file per object."""
     counts = Counter(document.file for document in documents)
     named = {document.file for document in documents if document.named}
-    nodes = Counter((PurePath(one.file).parent, subject_of(one)) for one in documents if one.kind == "Node")
+    nodes = Counter(
+        (PurePath(document.file).parent, subject_of(document)) for document in documents if document.kind == "Node"
+    )
     named |= {
-        one.file for one in documents if one.kind == "Node" and nodes[PurePath(one.file).parent, subject_of(one)] > 1
+        document.file
+        for document in documents
+        if document.kind == "Node" and nodes[PurePath(document.file).parent, subject_of(document)] > 1
     }
     return {file: file if count > 1 or file in named else str(PurePath(file).parent) for file, count in counts.items()}
 
@@ -122,44 +126,48 @@ def _names(documents: Sequence[Document]) -> dict[str, str]:
 
 
 def _check_kube_system(documents: Sequence[Document]) -> dict[str, Origin]:
-    """What the files among *documents* say of themselves; raises ScenarioError where they have two kube-systems."""
+    """Raise ScenarioError if kube-system has two uids. Otherwise return the snapshot header of each file."""
     files, origins = dict[str, str](), dict[str, Origin]()
     for document in documents:
         if document.origin:
             origins.setdefault(document.file, document.origin)
         uid = cluster_uid(document)
         if uid and files.setdefault(uid, document.file) and len(files) > 1:
-            (first, one), (second, other) = files.items()
+            (first, first_file), (second, second_file) = files.items()
             difference = f"Namespace {CLUSTER_NAMESPACE} has uid {first} in the first and {second} in the second"
-            raise _refusal(one, other, difference, origins)
+            raise _refusal(first_file, second_file, difference, origins)
     return origins
 
 
-# ---- names that an anonymised snapshot replaced --------------------------------------------------------------------
+# ---- anonymised names ----------------------------------------------------------------------------------------------
 
 
 def _check_replaced_names(documents: Sequence[Document]) -> None:
-    """Raise ScenarioError where two files call an object otherwise, as names were replaced: it would count twice.
+    """Raise ScenarioError if anonymisation gave one object two names, so that it would count twice.
 
-    Objects that a user copied under another name, with their uid, are no such files.
+    Objects that a user copied under a new name with the same uid are allowed.
     """
-    known, live = dict[str, Document](), [document for document in documents if document.is_live]
+    by_uid, live = dict[str, Document](), [document for document in documents if document.is_live]
     snapshots = snapshot_files(live)
     for document in live:
         uid = str(document.value["metadata"].get("uid") or "")
-        first = known.setdefault(uid, document) if uid else document
-        one, other = (str(each.value["metadata"].get("name")) for each in (first, document))
-        if one != other and first.file != document.file and _have_replaced_names(first, document, snapshots):
+        first = by_uid.setdefault(uid, document) if uid else document
+        first_name, second_name = (str(version.value["metadata"].get("name")) for version in (first, document))
+        if (
+            first_name != second_name
+            and first.file != document.file
+            and _have_replaced_names(first, document, snapshots)
+        ):
             kind = document.value["kind"]
-            problem = f"anonymisation named the same {kind} {one} in the first and {other} in the second"
+            problem = f"anonymisation named the same {kind} {first_name} in the first and {second_name} in the second"
             advice = "pass only one of them, or create both with gxsim snapshot --anonymise and the same --names FILE"
             raise ScenarioError(f"{first.file} and {document.file}", f"{problem}; {advice}")
 
 
-def _have_replaced_names(one: Document, other: Document, snapshots: Collection[str]) -> bool:
-    """Whether both come from *snapshots*, of which one or both are anonymised: these keep no resourceVersion."""
-    versions = [bool(document.value["metadata"].get("resourceVersion")) for document in (one, other)]
-    exported = [bool(document.origin) or document.file in snapshots for document in (one, other)]
+def _have_replaced_names(first: Document, second: Document, snapshots: Collection[str]) -> bool:
+    """Return True if either document is from an anonymised snapshot, which keeps no resourceVersion."""
+    versions = [bool(document.value["metadata"].get("resourceVersion")) for document in (first, second)]
+    exported = [bool(document.origin) or document.file in snapshots for document in (first, second)]
     return not all(versions) and all(version or file for version, file in zip(versions, exported, strict=True))
 
 
@@ -167,7 +175,7 @@ def _have_replaced_names(one: Document, other: Document, snapshots: Collection[s
 
 
 def _check_repeated(documents: Sequence[Document], origins: Mapping[str, Origin]) -> None:
-    """Raise ScenarioError where a file has two of what a cluster has once: it is of two contexts."""
+    """Raise ScenarioError if one file has two uids for an object that a cluster has once, so it mixes contexts."""
     nodes, uids = dict[tuple[str, str], Object](), dict[tuple[str, str], str]()
     for document in (document for document in documents if document.is_live and document.kind in _IN_EACH_CLUSTER):
         named = _in_each_cluster(document.value)
@@ -176,18 +184,18 @@ def _check_repeated(documents: Sequence[Document], origins: Mapping[str, Origin]
             first = nodes.setdefault((document.file, subject), document.value)
             with suppress(*READ_ERRORS):
                 both = ((first, document.value), (document.value, first))
-                # One that was replaced under its name no longer existed when the other was made.
-                if all(made_s(one) <= newest_unix_s(other) for one, other in both):
+                # A node that was replaced under the same name did not overlap in time with its replacement.
+                if all(made_s(node) <= newest_unix_s(other) for node, other in both):
                     named[subject] = str(document.value["metadata"].get("uid") or "")
         for subject, uid in named.items():
-            known = uids.setdefault((document.file, subject), uid) if uid else ""
-            if known != uid:
-                difference = f"{subject} appears twice, with uids {known} and {uid}"
+            first_uid = uids.setdefault((document.file, subject), uid) if uid else ""
+            if first_uid != uid:
+                difference = f"{subject} appears twice, with uids {first_uid} and {uid}"
                 raise _refusal(document.file, document.file, difference, origins)
 
 
 def _check_written_twice(documents: Sequence[Document], origins: Mapping[str, Origin]) -> None:
-    """Raise ScenarioError where a file has two Nodes of one name that differ, and no uid tells which they are."""
+    """Raise ScenarioError if one file has two different Nodes with the same name and no uid."""
     nodes = dict[tuple[str, str], Object]()
     for document in (document for document in documents if document.kind == "Node" and not document.is_live):
         first = nodes.setdefault((document.file, subject_of(document)), document.value)
@@ -197,76 +205,80 @@ def _check_written_twice(documents: Sequence[Document], origins: Mapping[str, Or
 
 
 def _in_each_cluster(obj: Object) -> dict[str, str]:
-    """The uids of objects in *obj* that are as old as their cluster as a rule: itself, or the owners of a pod."""
+    """Return the uids of objects that are usually as old as the cluster: *obj* itself, or a pod's DaemonSet."""
     kind, namespace, metadata = obj["kind"], namespace_of(obj), obj["metadata"]
     if kind == "Pod" and namespace == CLUSTER_NAMESPACE:
-        owners = [one for one in metadata.get("ownerReferences") or () if one.get("kind") == "DaemonSet"]
-        return {f"DaemonSet {namespace}/{one.get('name')}": str(one.get("uid") or "") for one in owners}
-    is_part = kind in ("Service", "Deployment", "DaemonSet") and namespace == CLUSTER_NAMESPACE
-    if is_part or (kind, namespace, metadata.get("name")) == ("Service", "default", "kubernetes"):
+        owners = [owner for owner in metadata.get("ownerReferences") or () if owner.get("kind") == "DaemonSet"]
+        return {f"DaemonSet {namespace}/{owner.get('name')}": str(owner.get("uid") or "") for owner in owners}
+    is_system = kind in ("Service", "Deployment", "DaemonSet") and namespace == CLUSTER_NAMESPACE
+    if is_system or (kind, namespace, metadata.get("name")) == ("Service", "default", "kubernetes"):
         return {f"{kind} {namespace}/{metadata.get('name')}": str(metadata.get("uid") or "")}
     return {}
 
 
-def _differences(one: ClusterFile, other: ClusterFile) -> Iterator[str]:
-    """What says that nodes of one name are not the same."""
-    for name, uid in one.node_uids.items():
-        if other.node_uids.get(name, uid) != uid:
-            yield f"Node {name} has uid {uid} in the first and {other.node_uids[name]} in the second"
-    for name, node in one.nodes.items():
-        if name in other.nodes:
-            yield from _differing(node, other.nodes[name])
+def _differences(first: ClusterFile, second: ClusterFile) -> Iterator[str]:
+    """Yield evidence that nodes with the same name in both files are different nodes."""
+    for name, uid in first.node_uids.items():
+        if second.node_uids.get(name, uid) != uid:
+            yield f"Node {name} has uid {uid} in the first and {second.node_uids[name]} in the second"
+    for name, node in first.nodes.items():
+        if name in second.nodes:
+            yield from _differing(node, second.nodes[name])
 
 
 def _check_pools(
-    one: ClusterFile, other: ClusterFile, pods: Mapping[str, set[str]], origins: Mapping[str, Origin]
+    first: ClusterFile, second: ClusterFile, pods: Mapping[str, set[str]], origins: Mapping[str, Origin]
 ) -> None:
-    """Raise ScenarioError where files with nodes of their own are not of one cluster.
+    """Raise ScenarioError if two files with disjoint nodes are different clusters and not just different pools.
 
-    *pods* are the files and owners of the pods on each node: a DaemonSet has some on the nodes of all pools.
+    *pods* maps each node to the files and owner uids of its pods. A DaemonSet has pods in every pool.
     """
-    first, second = (set[str]().union(*(pods.get(name, ()) for name in file.nodes)) for file in (one, other))
-    if not first.isdisjoint(second):
+    first_owners, second_owners = (
+        set[str]().union(*(pods.get(name, ()) for name in file.nodes)) for file in (first, second)
+    )
+    if not first_owners.isdisjoint(second_owners):
         return
-    shared = sorted(one.workloads.keys() & other.workloads.keys())
-    difference = next(_shared_networks(one, other), "") or _other_regions(one, other) or _other_labels(one, other)
-    if first and second:
+    shared = sorted(first.workloads.keys() & second.workloads.keys())
+    difference = (
+        next(_shared_networks(first, second), "") or _other_regions(first, second) or _other_labels(first, second)
+    )
+    if first_owners and second_owners:
         difference = "they have different nodes, and no workload runs on both sets"
     elif shared:
         difference = f"they have different nodes, but both contain {shared[0]}"
-    elif _is_whole(one, other, pods) or _is_whole(other, one, pods):
+    elif _is_whole(first, second, pods) or _is_whole(second, first, pods):
         difference = "a DaemonSet runs on every node of one but not on the older nodes of the other"
     if difference:
-        raise _refusal(one.name, other.name, difference, origins)
+        raise _refusal(first.name, second.name, difference, origins)
 
 
 def _is_whole(file: ClusterFile, other: ClusterFile, pods: Mapping[str, set[str]]) -> bool:
-    """Whether *file* would have pods on the nodes of *other* if these were of its cluster."""
+    """Return True if a DaemonSet in *file* would have pods on the nodes of *other* if they were one cluster."""
     daemons = {uid for name, uid in file.controllers.items() if name.startswith(f"DaemonSet {CLUSTER_NAMESPACE}/")}
     on_each = daemons.intersection(*(pods.get(name, ()) for name in file.nodes))
     return bool(on_each) and all(made_s(node) < file.seen_unix_s for node in other.nodes.values())
 
 
 def _check_api_services(files: Iterable[ClusterFile], origins: Mapping[str, Origin]) -> None:
-    """Raise ScenarioError where the Service that each API server makes for itself is not the same."""
-    for one, other in combinations([file for file in files if file.api_uid], 2):
-        if one.api_uid != other.api_uid and not one.is_same_cluster(other):
-            difference = f"Service default/kubernetes has uid {one.api_uid} in the first and {other.api_uid}"
-            raise _refusal(one.name, other.name, f"{difference} in the second", origins)
+    """Raise ScenarioError if the Service ``default/kubernetes`` has different uids in unrelated files."""
+    for first, second in combinations([file for file in files if file.api_uid], 2):
+        if first.api_uid != second.api_uid and not first.is_same_cluster(second):
+            difference = f"Service default/kubernetes has uid {first.api_uid} in the first and {second.api_uid}"
+            raise _refusal(first.name, second.name, f"{difference} in the second", origins)
 
 
 def _check_pods(files: Iterable[ClusterFile], origins: Mapping[str, Origin]) -> None:
-    """Raise ScenarioError where a file has objects of another cluster than others that name the same ones."""
+    """Raise ScenarioError if one file references an object or node by another uid or address than a second has."""
     named = [(file, _named_by_objects(file), _named_by_pods(file)) for file in files]
-    for (first, known, _), (second, _, own) in permutations(named, 2):
-        differing = next((name for name, value in own.items() if known.get(name, value) != value), "")
+    for (first, defined, _), (second, _, referenced) in permutations(named, 2):
+        differing = next((name for name, value in referenced.items() if defined.get(name, value) != value), "")
         if differing and not second.is_same_cluster(first):
-            values = f"{known[differing]} in the first but referenced as {own[differing]} in the second"
+            values = f"{defined[differing]} in the first but referenced as {referenced[differing]} in the second"
             raise _refusal(first.name, second.name, f"{differing} is {values}", origins)
 
 
 def _named_by_objects(file: ClusterFile) -> dict[str, str]:
-    """What *file* has of its cluster that pods give, too: uids of workloads, addresses of nodes."""
+    """Return the object uids and node addresses that *file* defines, keyed by their description."""
     uids = {name: str(workload["metadata"].get("uid") or "") for name, workload in file.workloads.items()}
     addresses = {name: address for name, node in file.nodes.items() if (address := internal_ip(node))}
     known = {f"the uid of {name}": uid for name, uid in (uids | file.referred).items() if uid}
@@ -274,30 +286,30 @@ def _named_by_objects(file: ClusterFile) -> dict[str, str]:
 
 
 def _named_by_pods(file: ClusterFile) -> dict[str, str]:
-    """The same as other objects of *file* give it, of what it does not have itself."""
-    own = file.workloads.keys() | file.referred.keys()
+    """Return the uids of other files' objects and the node addresses that *file* references, by description."""
+    defined = file.workloads.keys() | file.referred.keys()
     named = file.controllers | file.references
-    uids = {f"the uid of {name}": uid for name, uid in named.items() if name not in own}
+    uids = {f"the uid of {name}": uid for name, uid in named.items() if name not in defined}
     return uids | {f"the address of Node {name}": ip for name, ip in file.host_ips.items()}
 
 
 def _check_workloads(files: Iterable[ClusterFile], origins: Mapping[str, Origin]) -> None:
-    """Raise ScenarioError where a file without Nodes has workloads of another cluster.
+    """Raise ScenarioError if an unedited workload export comes from another cluster.
 
-    One that a user edited is a manifest, wherever it was exported; others are only the state of their own cluster.
+    An edited export is a manifest, wherever it came from.
     """
-    known = dict[str, ClusterFile]()
+    first_files = dict[str, ClusterFile]()
     for file in sorted(files, key=lambda file: not file.nodes):
         for name, workload in file.workloads.items():
-            first = known.setdefault(name, file)
-            uids = [str(each["metadata"].get("uid") or "") for each in (first.workloads[name], workload)]
+            first = first_files.setdefault(name, file)
+            uids = [str(version["metadata"].get("uid") or "") for version in (first.workloads[name], workload)]
             if all(uids) and uids[0] != uids[1] and is_untouched(workload) and not file.is_same_cluster(first):
                 difference = f"{name} has uid {uids[0]} in the first and {uids[1]} in the second"
                 raise _refusal(first.name, file.name, difference, origins, TO_APPLY)
 
 
 def _check_volumes(files: Collection[ClusterFile], origins: Mapping[str, Origin]) -> None:
-    """Raise ScenarioError where a pod runs on a node from which its volume, in another file, cannot be reached."""
+    """Raise ScenarioError if a pod runs on a node that cannot reach its volume from another file."""
     nodes = {name: node for file in files for name, node in file.nodes.items()}
     for first, second in permutations(files, 2):
         for claim in first.volume_hosts.keys() & second.claim_nodes.keys():
@@ -309,22 +321,22 @@ def _check_volumes(files: Collection[ClusterFile], origins: Mapping[str, Origin]
 
 
 def _check_states(files: Iterable[ClusterFile]) -> None:
-    """Raise ScenarioError for two states of the same nodes whose pods would be added up: no uid puts them in order."""
-    for one, other in combinations([file for file in files if file.nodes and not file.is_state], 2):
-        common = one.nodes.keys() & other.nodes.keys()
-        own = [{pod for pod, node in file.pod_nodes.items() if node in common} for file in (one, other)]
-        if own[0] - own[1] and own[1] - own[0]:
+    """Raise ScenarioError if two files list different pods on the same nodes and have no uids to order them."""
+    for first, second in combinations([file for file in files if file.nodes and not file.is_state], 2):
+        common = first.nodes.keys() & second.nodes.keys()
+        pods = [{pod for pod, node in file.pod_nodes.items() if node in common} for file in (first, second)]
+        if pods[0] - pods[1] and pods[1] - pods[0]:
             problem = (
                 f"they list different pods on {listed(sorted(common), 3)}, and without uids it is unclear which are "
                 "running"
             )
-            raise ScenarioError(f"{one.name} and {other.name}", f"{problem}; pass only one of them")
+            raise ScenarioError(f"{first.name} and {second.name}", f"{problem}; pass only one of them")
 
 
 def _unrelated(files: Iterable[ClusterFile]) -> Iterator[Note]:
-    """A note on the files that nothing ties to the others: no uid, no address of a node.
+    """Yield a note on the files that share no uid or node address with the others.
 
-    Two contexts may be names of one cluster; but then addresses alone do not tell it from its copy.
+    Two contexts may name one cluster, but addresses alone cannot then tell it from a copy.
     """
     states = [file for file in files if file.is_state]
     contexts = sorted({file.context for file in states} - {""})
@@ -339,36 +351,39 @@ def _unrelated(files: Iterable[ClusterFile]) -> Iterator[Note]:
     yield Note(category=ASSUMED, subject=listed(others, 3), reason=reason, files=(main[0], *others))
 
 
-def _connected(signs: Mapping[str, Iterable[str]]) -> list[list[str]]:
-    """The names in *signs* in groups of those that share one, directly or by way of others."""
+def _connected(fingerprints: Mapping[str, Iterable[str]]) -> list[list[str]]:
+    """Group the names in *fingerprints* that share a value, directly or transitively."""
     parents = dict[tuple[str, str], tuple[str, str]]()
 
-    def root(item: tuple[str, str]) -> tuple[str, str]:
-        while (parent := parents.setdefault(item, item)) != item:
-            parents[item] = item = parents[parent]
-        return item
+    def root(vertex: tuple[str, str]) -> tuple[str, str]:
+        while (parent := parents.setdefault(vertex, vertex)) != vertex:
+            parents[vertex] = vertex = parents[parent]
+        return vertex
 
-    for name, own in signs.items():
-        for sign in own:
-            parents[root(("sign", sign))] = root(("name", name))
+    for name, values in fingerprints.items():
+        for value in values:
+            parents[root(("sign", value))] = root(("name", name))
     groups = defaultdict[tuple[str, str], list[str]](list)
-    for name in signs:
+    for name in fingerprints:
         groups[root(("name", name))].append(name)
     return list(groups.values())
 
 
-def _differing(one: Object, other: Object) -> Iterator[str]:
-    """What differs between two Nodes of one name and cannot have changed on one; without uids, all that differs.
+def _differing(first: Object, second: Object) -> Iterator[str]:
+    """Yield the immutable fields in which two Nodes with one name differ. Without uids, compare all fields.
 
-    A Node that was written by hand beside one that has been in a cluster is a manifest for it.
+    A hand-written Node next to an exported one is a manifest for it, so only immutable fields count.
     """
-    exist, subject = [exists(one), exists(other)], f"Node {one['metadata']['name']}"
-    values = {name: (value_at(one, path), value_at(other, path)) for name, path in _FIXED.items()}
+    exist, subject = [exists(first), exists(second)], f"Node {first['metadata']['name']}"
+    values = {name: (value_at(first, path), value_at(second, path)) for name, path in _FIXED.items()}
     values = {name: pair for name, pair in values.items() if all(pair)}
-    if exist[0] == exist[1] and not (one["metadata"].get("uid") or other["metadata"].get("uid")):
-        with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
-            first, second = _content(one), _content(other)
-            values |= {name: (first.get(name, "absent"), second.get(name, "absent")) for name in first | second}
+    if exist[0] == exist[1] and not (first["metadata"].get("uid") or second["metadata"].get("uid")):
+        with suppress(*READ_ERRORS):  # a malformed object is reported when it is parsed
+            first_values, second_values = _content(first), _content(second)
+            values |= {
+                name: (first_values.get(name, "absent"), second_values.get(name, "absent"))
+                for name in first_values | second_values
+            }
     why = "" if any(exist) else ", and no timestamp shows which is newer"
     for name, (before, after) in values.items():
         if _differ(before, after, name, KERNELS_SHARE if all(exist) else 0.0):
@@ -376,7 +391,7 @@ def _differing(one: Object, other: Object) -> Iterator[str]:
 
 
 def _content(obj: Object) -> dict[str, str]:
-    """All that decides which pods a Node takes, as it is written, by a name for each value."""
+    """Return the Node fields that affect scheduling as written, keyed by their description."""
     node, status = read_node(obj), obj.get("status") or {}
     capacity = status.get("capacity") or status.get("allocatable") or {}
     return {
@@ -389,40 +404,40 @@ def _content(obj: Object) -> dict[str, str]:
     }
 
 
-def _shared_networks(one: ClusterFile, other: ClusterFile) -> Iterator[str]:
-    """Pod CIDRs that two nodes have at one time; a cluster gives one to another node only once the first is gone."""
-    owners = {value_at(node, _FIXED["podCIDR"]): node for node in one.nodes.values()}
-    seen_s = [file.seen_unix_s for file in (one, other)]
-    for node in other.nodes.values():
+def _shared_networks(first: ClusterFile, second: ClusterFile) -> Iterator[str]:
+    """Yield the pod CIDRs that two nodes hold at once. A cluster reuses one only after its node is gone."""
+    owners = {value_at(node, _FIXED["podCIDR"]): node for node in first.nodes.values()}
+    seen_s = [file.seen_unix_s for file in (first, second)]
+    for node in second.nodes.values():
         network = value_at(node, _FIXED["podCIDR"])
         owner = owners.get(network) if network else None
-        if owner and all((epoch_s(created(made)) or 0) <= seen_s[1 - i] for i, made in enumerate((owner, node))):
+        if owner and all((epoch_s(created(holder)) or 0) <= seen_s[1 - i] for i, holder in enumerate((owner, node))):
             names = f"{owner['metadata']['name']} in the first and {node['metadata']['name']} in the second"
             yield f"pod CIDR {network} belongs to Node {names}"
 
 
-def _other_regions(one: ClusterFile, other: ClusterFile) -> str:
-    """What says that the nodes of both are in other regions or projects of clouds; empty where nothing does."""
-    regions = [{region for node in file.nodes.values() if (region := _region(node))} for file in (one, other)]
+def _other_regions(first: ClusterFile, second: ClusterFile) -> str:
+    """Describe the difference if the files' nodes are in different cloud regions or projects, or return ""."""
+    regions = [{region for node in file.nodes.values() if (region := _region(node))} for file in (first, second)]
     if not all(regions) or not regions[0].isdisjoint(regions[1]):
         return ""
-    first, second = (listed(sorted(names), 3) for names in regions)
-    return f"the nodes are in {first} in the first and in {second} in the second"
+    first_regions, second_regions = (listed(sorted(names), 3) for names in regions)
+    return f"the nodes are in {first_regions} in the first and in {second_regions} in the second"
 
 
-def _other_labels(one: ClusterFile, other: ClusterFile) -> str:
-    """What says that a cloud's tools labelled the nodes of both for other clusters; empty where nothing does."""
+def _other_labels(first: ClusterFile, second: ClusterFile) -> str:
+    """Describe the difference if the files' nodes carry different cluster name labels, or return ""."""
     for label in _OF_CLUSTER:
-        first, second = (
-            {value_at(node, ("metadata", "labels", label)) for node in f.nodes.values()} for f in (one, other)
+        first_names, second_names = (
+            {value_at(node, ("metadata", "labels", label)) for node in file.nodes.values()} for file in (first, second)
         )
-        if "" not in first | second and first.isdisjoint(second):
-            return f"the nodes have {label}={min(first)} in the first and {min(second)} in the second"
+        if "" not in first_names | second_names and first_names.isdisjoint(second_names):
+            return f"the nodes have {label}={min(first_names)} in the first and {min(second_names)} in the second"
     return ""
 
 
 def _region(node: Object) -> str:
-    """The cloud, region and project of *node*; empty where its cloud may have clusters over several."""
+    """Describe the cloud, region and project of *node*, or return "" if its cluster may span regions."""
     cloud, _, rest = value_at(node, _FIXED["providerID"]).partition("://")
     region = value_at(node, _REGION)
     if cloud not in _OF_ONE_REGION or not region:
@@ -430,20 +445,20 @@ def _region(node: Object) -> str:
     return f"{cloud} {region}, project {rest.partition('/')[0]}" if cloud == "gce" else f"{cloud} {region}"
 
 
-def _differ(one: str, other: str, name: str, share: float) -> bool:
-    """Whether two values of *name* differ: 4 and 4000m do not, and memory only by more than *share* of the larger."""
+def _differ(first: str, second: str, name: str, tolerance: float) -> bool:
+    """Return True if two values of the field *name* differ. 4 equals 4000m, and memory has a relative *tolerance*."""
     try:
-        amounts = parse_quantity(one), parse_quantity(other)
+        amounts = parse_quantity(first), parse_quantity(second)
     except ValueError:
-        return one != other
-    return abs(amounts[0] - amounts[1]) > Fraction(share if name.endswith("memory") else 0) * max(amounts)
+        return first != second
+    return abs(amounts[0] - amounts[1]) > Fraction(tolerance if name.endswith("memory") else 0) * max(amounts)
 
 
 def _refusal(
-    one: str, other: str, difference: str, origins: Mapping[str, Origin], advice: str = "pass only one of them"
+    first: str, second: str, difference: str, origins: Mapping[str, Origin], advice: str = "pass only one of them"
 ) -> ScenarioError:
-    """The error that names two files, what each records of itself, and what tells them apart."""
-    described = [_described(name, origins.get(name, Origin())) for name in (one, other)]
+    """Build the error that names two files, their context and time, and the *difference* between them."""
+    described = [_described(name, origins.get(name, Origin())) for name in (first, second)]
     return ScenarioError(
         " and ".join(dict.fromkeys(described)), f"the objects come from two different clusters: {difference}; {advice}"
     )

@@ -1,6 +1,7 @@
-"""PodMetrics and NodeMetrics of a snapshot, and series of usage beside it, into what pods, workloads and hosts use.
+"""Attribute PodMetrics, NodeMetrics and usage series to pods, workloads and hosts.
 
-The objects are those of k8s.io/metrics pkg/apis/metrics/v1beta1/types.go: CPU over a window, and the working set.
+The objects follow k8s.io/metrics pkg/apis/metrics/v1beta1/types.go: CPU over a window, and the memory working set.
+Usage is kept per pod, because a primary and its standby can differ tenfold.
 """
 
 import math
@@ -53,7 +54,7 @@ class _Metadata(Struct):
 
 
 class _Metrics(Struct):
-    """Of a pod, which has ``containers``, or of a node, which has a ``usage``."""
+    """A PodMetrics object, which has ``containers``, or a NodeMetrics object, which has ``usage``."""
 
     kind: str
     metadata: _Metadata
@@ -79,45 +80,50 @@ class _Metrics(Struct):
 
 
 def is_metrics(document: Document) -> bool:
-    """Whether *document* is a measurement, not an object of the cluster."""
-    is_of_kind = document.kind in (POD_METRICS, NODE_METRICS)
-    is_of_kind |= document.kind == USAGE_SERIES and isinstance(document.value.get("usage"), UsageFile)
-    return is_of_kind and str(document.value.get("apiVersion")).startswith(f"{GROUP}/")
+    """Return True if *document* is a measurement and not a cluster object."""
+    has_metrics_kind = document.kind in (POD_METRICS, NODE_METRICS)
+    has_metrics_kind |= document.kind == USAGE_SERIES and isinstance(document.value.get("usage"), UsageFile)
+    return has_metrics_kind and str(document.value.get("apiVersion")).startswith(f"{GROUP}/")
 
 
 def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Flaws) -> Cluster:
-    """*cluster* with what *documents* say of its running pods and its nodes: series, else the newest measurement.
+    """Return *cluster* with the measured usage of its running pods and nodes. Series override metrics objects.
 
-    *flaws* receives the note on when that was, and the documents that cannot be read.
+    *flaws* receives a note on the time of measurement, and the unreadable documents.
     """
-    sampled = sampled_usage(cluster, [one for one in documents if one.kind == USAGE_SERIES], flaws.notes)
-    metrics = _readable((one for one in documents if one.kind != USAGE_SERIES), flaws)
-    newest = {one.key: one for one in sorted(metrics, key=lambda one: one.time)}
+    sampled = sampled_usage(cluster, [document for document in documents if document.kind == USAGE_SERIES], flaws.notes)
+    metrics = _readable((document for document in documents if document.kind != USAGE_SERIES), flaws)
+    newest = {sample.key: sample for sample in sorted(metrics, key=lambda sample: sample.time)}
     running = [pod for pod in cluster.pods if pod.node_name and pod.phase == "Running"]
-    of_pods = {pod.key: newest[pod.key] for pod in running if pod.key in newest}
-    of_nodes = {node.name: newest[node.name] for node in cluster.nodes if node.name in newest}
-    if newest and not (of_pods or of_nodes):
+    pod_metrics = {pod.key: newest[pod.key] for pod in running if pod.key in newest}
+    node_metrics = {node.name: newest[node.name] for node in cluster.nodes if node.name in newest}
+    if newest and not (pod_metrics or node_metrics):
         reason = "they match no running pod or node in the input"
         flaws.notes.append(Note(category=NO_EFFECT, subject=counted(len(newest), "measurement"), reason=reason))
-    own = {pod.key: sampled.pods[pod.key] for pod in running if pod.key in sampled.pods}
+    sampled_pods = {pod.key: sampled.pods[pod.key] for pod in running if pod.key in sampled.pods}
     pods, nodes = (
-        _completed(first, {key: one.amounts for key, one in second.items()})
-        for first, second in ((own, of_pods), (sampled.nodes, of_nodes))
+        _completed(first, {key: sample.amounts for key, sample in second.items()})
+        for first, second in ((sampled_pods, pod_metrics), (sampled.nodes, node_metrics))
     )
     means = _completed(sampled.workloads, _means(cluster, running, pods))
-    halves = sampled.workloads.keys() & _top_workloads(cluster) - means.keys() if sampled.workloads else ()
-    flaws.notes += _notes_on_halves({key: sampled.workloads[key] for key in halves})
+    incomplete = sampled.workloads.keys() & _top_workloads(cluster) - means.keys() if sampled.workloads else ()
+    flaws.notes += _notes_on_halves({key: sampled.workloads[key] for key in incomplete})
     if not (pods or nodes or means):
         return cluster
-    whole = {*_completed(own, {}), *_completed(sampled.nodes, {})}
-    source = _source(sampled, [one.time for key, one in (of_pods | of_nodes).items() if key not in whole])
+    fully_sampled = {*_completed(sampled_pods, {}), *_completed(sampled.nodes, {})}
+    source = _source(
+        sampled, [sample.time for key, sample in (pod_metrics | node_metrics).items() if key not in fully_sampled]
+    )
     subject = f"usage of {counted(len(pods), 'pod')} and {counted(len(nodes), 'node')}"
     if sampled.workloads:
         subject = f"usage of {counted(len(means.keys() & _top_workloads(cluster)), 'workload')}"
-        subject += f" and {counted(len(nodes), 'node')}" * bool(nodes)
+        if nodes:
+            subject += f" and {counted(len(nodes), 'node')}"
     reason = f"as {source}; new pods use their workload's mean, or else their requests"
     flaws.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_USAGE))
-    memory = {key: {part.name: part.usage.memory for part in one.containers or ()} for key, one in of_pods.items()}
+    memory = {
+        key: {part.name: part.usage.memory for part in sample.containers or ()} for key, sample in pod_metrics.items()
+    }
     containers = _most_memory(cluster, running, {**memory, **sampled.containers})
     measured = _measured(cluster, running, pods=pods, means=means, nodes=nodes, source=source)
     flaws.notes += _notes_on_hosts(cluster, running, measured)
@@ -126,13 +132,16 @@ def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Flaws) 
 
 
 def _completed(first: Mapping[str, Amounts], second: Mapping[str, Amounts]) -> dict[str, Amounts]:
-    """The amounts of *first*, else of *second*, where both CPU and memory are then known."""
-    amounts = {**second, **{key: np.where(np.isnan(one), second.get(key, one), one) for key, one in first.items()}}
-    return {key: one for key, one in amounts.items() if not np.isnan(one).any()}
+    """Fill the gaps in *first* from *second*, and keep the entries that have both CPU and memory."""
+    amounts = {
+        **second,
+        **{key: np.where(np.isnan(values), second.get(key, values), values) for key, values in first.items()},
+    }
+    return {key: values for key, values in amounts.items() if not np.isnan(values).any()}
 
 
 def _notes_on_halves(workloads: Mapping[str, Amounts]) -> Iterator[Note]:
-    """That the usage of *workloads* is unknown, as only one resource was measured."""
+    """Yield a note that the usage of *workloads* is unknown because CPU or memory was not measured."""
     for resource, name in enumerate(("CPU", "memory")):
         if lacking := sorted(key for key, amounts in workloads.items() if np.isnan(amounts[resource])):
             reason = f"both CPU and memory are required; add the {name} of {listed(lacking, MOST_LISTED // 3)}"
@@ -140,7 +149,7 @@ def _notes_on_halves(workloads: Mapping[str, Amounts]) -> Iterator[Note]:
 
 
 def _notes_on_hosts(cluster: Cluster, running: Sequence[Pod], measured: Measured) -> Iterator[Note]:
-    """That usage is put down to hosts which may be that of pods without a measurement."""
+    """Yield a note if usage attributed to hosts may really belong to unmeasured pods."""
     parents = parents_of(cluster)
     nodes = {pod.node_name for pod in running if workloads_of(pod, parents)[0] not in measured.workloads}
     hosts = [host for node, host in measured.hosts.items() if node in nodes and (host.cpu_milli or host.memory_bytes)]
@@ -158,9 +167,11 @@ def _top_workloads(cluster: Cluster) -> set[str]:
 
 
 def _source(sampled: SampledUsage, times: Sequence[datetime]) -> str:
-    """When the series and the measurements at *times* were made."""
+    """Describe when the series and the metrics objects at *times* were measured."""
     period = [datetime.fromtimestamp(time_s, UTC) for time_s in sampled.period_s]
-    parts = [_when(some) for some in (period, times) if some] + ["at an unknown time"] * sampled.has_moments
+    parts = [_when(instants) for instants in (period, times) if instants]
+    if sampled.has_moments:
+        parts.append("at an unknown time")
     return f"{MEASURED} {' and '.join(parts)}"
 
 
@@ -168,27 +179,27 @@ def _readable(documents: Iterable[Document], flaws: Flaws) -> Iterator[_Metrics]
     for document in documents:
         try:
             metrics = typed(_Metrics, document.value)
-        except Misfit as misfit:
-            flaws.leave_out(document, misfit.steps, str(misfit))
+        except Misfit as error:
+            flaws.leave_out(document, error.steps, str(error))
             continue
-        if metrics.parts:  # a pod has none before its containers were measured twice
+        if metrics.parts:  # a pod has no usage until its containers were scraped twice
             yield metrics
 
 
 def _when(times: Sequence[datetime]) -> str:
-    """When the measurements were made; those of one snapshot are within a minute or two."""
+    """Format *times* as one instant or a range. The measurements of one snapshot span a minute or two."""
     first, last = (f"{time:%Y-%m-%d %H:%M}" for time in (min(times), max(times)))
-    is_one = max(times) - min(times) < timedelta(minutes=5)
-    return f"{f'at {last}' if is_one else f'from {first} to {last}'} UTC"
+    is_instant = max(times) - min(times) < timedelta(minutes=5)
+    return f"at {last} UTC" if is_instant else f"from {first} to {last} UTC"
 
 
 def _means(cluster: Cluster, running: Sequence[Pod], pods: Mapping[str, Amounts]) -> dict[str, Amounts]:
-    """The mean of the measured *pods* of each workload."""
-    parents, of_workloads = parents_of(cluster), defaultdict[str, list[Amounts]](list)
+    """Return the mean usage of each workload's measured *pods*."""
+    parents, by_workload = parents_of(cluster), defaultdict[str, list[Amounts]](list)
     for pod in running:
         for workload in workloads_of(pod, parents) if pod.key in pods else ():
-            of_workloads[workload].append(pods[pod.key])
-    return {workload: np.mean(amounts, axis=0) for workload, amounts in of_workloads.items()}
+            by_workload[workload].append(pods[pod.key])
+    return {workload: np.mean(amounts, axis=0) for workload, amounts in by_workload.items()}
 
 
 def _measured(
@@ -200,9 +211,9 @@ def _measured(
     nodes: Mapping[str, Amounts],
     source: str,
 ) -> Measured:
-    """The usage of *pods*, the *means* of workloads, and what is left of that of *nodes* for their hosts.
+    """Combine pod usage and workload *means*, and attribute the rest of each node's usage to its host.
 
-    A pod that was not measured is part of its node's measurement, so that it counts for no more than is left of that.
+    The estimates for unmeasured pods are scaled down to fit within their node's measurement, and added to *pods* if so.
     """
     parents, on_node = parents_of(cluster), defaultdict[str, list[Pod]](list)
     for pod in running:
@@ -210,11 +221,11 @@ def _measured(
     hosts = {}
     for node, total in nodes.items():
         rest = np.maximum(total - sum(pods[pod.key] for pod in on_node[node] if pod.key in pods), 0)
-        others = {pod.key: _likely(pod, parents, means) for pod in on_node[node] if pod.key not in pods}
-        likely = sum(others.values(), np.zeros(2))
-        share = np.minimum(rest / np.maximum(likely, 1), 1)
-        pods |= {key: share * amounts for key, amounts in others.items() if (share * amounts < amounts).any()}
-        cpu_milli, memory_bytes = map(round, rest - share * likely)
+        unmeasured = {pod.key: _likely(pod, parents, means) for pod in on_node[node] if pod.key not in pods}
+        estimated = sum(unmeasured.values(), np.zeros(2))
+        share = np.minimum(rest / np.maximum(estimated, 1), 1)
+        pods |= {key: share * amounts for key, amounts in unmeasured.items() if (share * amounts < amounts).any()}
+        cpu_milli, memory_bytes = map(round, rest - share * estimated)
         hosts[node] = HostUsage(cpu_milli=cpu_milli, memory_bytes=memory_bytes, source=source)
     return Measured(pods=_entries(pods, source), workloads=_entries(means, source), hosts=hosts)
 
@@ -222,12 +233,12 @@ def _measured(
 def _most_memory(
     cluster: Cluster, running: Sequence[Pod], pods: Mapping[str, Mapping[str, float]]
 ) -> dict[str, dict[str, int]]:
-    """The most memory that each container of a workload used, as far as its limit says what it may use.
+    """Return the highest memory usage of each container, capped at its limit, by workload and container name.
 
-    *pods* has that of their containers by name; without a name it is the total. A VerticalPodAutoscaler gives new
-    pods other limits than their template has.
+    *pods* has the usage by pod and container, where "" is the pod's total. Pods that a VerticalPodAutoscaler resized
+    are skipped, because new pods get other limits than their template has.
     """
-    parents, most = parents_of(cluster), defaultdict[str, dict[str, int]](dict)
+    parents, highest = parents_of(cluster), defaultdict[str, dict[str, int]](dict)
     for pod in running:
         if pod.key not in pods or VPA_UPDATES in pod.template.annotations:
             continue
@@ -237,12 +248,12 @@ def _most_memory(
             memory = dict.fromkeys(limits, memory[""])
         for workload, name in product(workloads_of(pod, parents), memory):
             used = round(min(memory[name], limits.get(name, math.inf)))
-            most[workload][name] = max(used, most[workload].get(name, 0))
-    return dict(most)
+            highest[workload][name] = max(used, highest[workload].get(name, 0))
+    return dict(highest)
 
 
 def _likely(pod: Pod, parents: Mapping[Key, Key | None], means: Mapping[str, Amounts]) -> Amounts:
-    """What *pod* counts for without a measurement of its own."""
+    """Estimate an unmeasured pod's usage as its workload's mean, or else its requests."""
     requests = np.array([pod.template.requests.get(name, 0) for name in ("cpu", "memory")], float)
     return means.get(workloads_of(pod, parents)[0], requests)
 

@@ -1,4 +1,4 @@
-"""The workload that a pod belongs to, also of a pod that is gone and of which only the name is known."""
+"""Find the workload of a pod, including a deleted pod of which only the name is known."""
 
 import re
 from collections import defaultdict
@@ -8,9 +8,9 @@ from gxsim.loader.objects.pod_owners import HASH_LABEL, Key, workload_key
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import Pod
 
-# Generated parts of names have no vowels (k8s.io/apimachinery pkg/util/rand), which tells them from words.
+# Generated name parts have no vowels (k8s.io/apimachinery pkg/util/rand), unlike words.
 _LETTER = "[0-9bcdfghjklmnpqrstvwxz]"
-# What follows the name of a workload and a dash in those of its pods.
+# The part of a pod's name after the workload's name and a dash.
 _ENDINGS = {
     "StatefulSet": r"\d+",
     "DaemonSet": f"{_LETTER}{{5}}",
@@ -20,17 +20,17 @@ _ENDINGS = {
     "CronJob": r"\d{8,10}-(\d+-)?[a-z0-9]{5}",
     "Deployment": f"{_LETTER}{{5,10}}-[a-z0-9]{{5}}",
 }
-# A name is cut before its five random letters (k8s.io/apiserver pkg/storage/names/generate.go).
+# A name is truncated before its five random characters (k8s.io/apiserver pkg/storage/names/generate.go).
 LONGEST_NAME, LONGEST_BASE = 63, 58
 
 
 def parents_of(cluster: Cluster) -> dict[Key, Key | None]:
-    """What owns each workload."""
+    """Map the key of each workload to that of its owner, or to None."""
     return {workload.full_key: workload.owner_key for workload in cluster.workloads}
 
 
 def workloads_of(pod: Pod, parents: Mapping[Key, Key | None]) -> list[str]:
-    """``namespace/name`` of what owns the owner of *pod*, and of that owner; its own where it has none."""
+    """Return ``namespace/name`` of the pod's top-level workload and its direct owner, or of a bare pod itself."""
     return list(dict.fromkeys(f"{namespace}/{name}" for _, namespace, name in _owners(pod, parents))) or [pod.key]
 
 
@@ -42,16 +42,16 @@ def _owners(pod: Pod, parents: Mapping[Key, Key | None]) -> tuple[Key, ...]:
 
 
 class PodNames:
-    """Finds the workloads of a cluster, each written ``namespace/name``, by the names of pods and by their own.
+    """Looks up workloads, as ``namespace/name``, by pod name or workload name.
 
-    ``containers`` has the names of those of each pod that is there.
+    ``containers`` has the container names of each existing pod.
     """
 
     def __init__(self, cluster: Cluster):
         parents = parents_of(cluster)
         tops = {key: parent or key for key, parent in parents.items()}
         self._pods = defaultdict[str, dict[str, list[str]]](dict)
-        self.containers = {pod.key: {one.name for one in pod.template.containers} for pod in cluster.pods}
+        self.containers = {pod.key: {container.name for container in pod.template.containers} for pod in cluster.pods}
         for pod in cluster.pods:
             self._pods[pod.name][pod.template.namespace] = workloads_of(pod, parents)
             owners = _owners(pod, parents)
@@ -61,11 +61,14 @@ class PodNames:
             self._owners[key[2]].append((key, f"{namespace}/{name}"))
 
     def of_present_pod(self, name: str) -> Mapping[str, list[str]]:
-        """``workloads_of`` each pod of the cluster that has this *name*, by namespace."""
+        """Return the owning workloads of each existing pod called *name*, by namespace."""
         return self._pods.get(name, {})
 
     def of_pod(self, name: str) -> Mapping[str, list[str]]:
-        """The same, and in other namespaces the workload with the longest name that gives its pods such names."""
+        """Return the workloads of a pod called *name*, by namespace.
+
+        Where no such pod exists, use the workload with the longest name that generates such pod names.
+        """
         by_namespace = {}
         for dash in re.finditer("-", name):
             for (kind, namespace, _), workload in self._owners.get(name[: dash.start()], ()):
@@ -76,11 +79,11 @@ class PodNames:
         return by_namespace | dict(self.of_present_pod(name))
 
     def of_workload(self, name: str) -> Mapping[str, list[str]]:
-        """The workload of this *name*, by namespace."""
+        """Return the top-level workload of each workload called *name*, by namespace."""
         return {namespace: [workload] for (_, namespace, _), workload in self._owners.get(name, ())}
 
     def _of_cut_name(self, base: str) -> dict[str, list[str]]:
-        """The workload whose pods have names that are cut to *base*, in each namespace that has only one."""
+        """Return the workload whose pod names are truncated to *base*, for each namespace in which it is unique."""
         by_namespace = defaultdict[str, set[str]](set)
         for name, owners in self._owners.items():
             has_hash = base.startswith(f"{name}-") and re.fullmatch(f"{_LETTER}{{1,10}}", base[len(name) + 1 :])

@@ -1,4 +1,4 @@
-"""Reads pod usage from a server with the Prometheus HTTP API, by GET only."""
+"""Fetch pod usage from a server with the Prometheus HTTP API. Only GET requests are sent."""
 
 import json
 import math
@@ -25,9 +25,9 @@ TOKEN, TIMEOUT = "GXSIM_PROMETHEUS_TOKEN", "GXSIM_PROMETHEUS_TIMEOUT"
 USER, PASSWORD, HEADERS = "GXSIM_PROMETHEUS_USER", "GXSIM_PROMETHEUS_PASSWORD", "GXSIM_PROMETHEUS_HEADERS"
 DEFAULT_PERIOD, DEFAULT_TIMEOUT = "7d", "60s"
 PERIODS_S = 60, 366 * 86_400
-STEPS_S = 15, 300  # the longest is the range of rate() in the query, so that nothing is missed
-MIN_POINTS = 100  # of a period, as far as the shortest step allows
-# Of a series in one query. Servers refuse more than 11 000 (web/api/v1/api.go), and 50 million samples in all.
+STEPS_S = 15, 300  # the maximum equals the range of rate() in the query, so that nothing is missed
+MIN_POINTS = 100  # per period, unless the minimum step prevents it
+# Per series and query. Servers reject more than 11,000 (web/api/v1/api.go), or 50 million samples in total.
 WINDOW_POINTS = 1000
 EXAMPLE = "http://localhost:9090"
 _LOOPBACK = ("localhost", "127.0.0.1", "::1")
@@ -59,7 +59,7 @@ def queried_usage(address: str, since: str | float = "", selector: str = "") -> 
     server = _Server(address)
     times_s = sample_times(server.now_s(), period_s)
     parts = [part for query in queries.values() for part in server.query_range(query, times_s)]
-    series = [one for part in parts for one in part.series]
+    series = [entry for part in parts for entry in part.series]
     unknown = [*dict.fromkeys(line for part in parts for line in part.unknown)]
     if not series:
         matching = f" matching {selector}" if selector else ""
@@ -124,7 +124,7 @@ def _duration_s(where: Argument | str, value: str | float) -> float:
 
 
 class _NoRedirects(HTTPRedirectHandler):
-    """Credentials are for the address that the user gave, and for no other."""
+    """Refuses redirects, so that credentials go only to the address that the user gave."""
 
     def redirect_request(self, *arguments: Any, **options: Any) -> None:
         return None
@@ -135,7 +135,7 @@ class _QueryTooLarge(ScenarioError):
 
 
 class _Server:
-    """The API at one address. Errors begin with its ``name``; what they quote of the server is redacted."""
+    """A client for one server. Errors start with its ``name``, and quoted responses are redacted."""
 
     def __init__(self, address: str):
         url = _parse_url(address)
@@ -150,7 +150,7 @@ class _Server:
         self._opener = build_opener(_NoRedirects, ProxyHandler({} if is_local else None))
 
     def now_s(self) -> int:
-        """The time on the clock of the server."""
+        """Return the server's current time in Unix seconds."""
         try:
             result = msgspec.json.decode(self.get("query", query="time()"))["data"]["result"]
             sample = result[0]["value"] if isinstance(result[0], dict) else result  # VictoriaMetrics returns a vector
@@ -177,7 +177,7 @@ class _Server:
                 times_s = times_s[points:]
 
     def get(self, path: str, **parameters: str | int) -> bytes:
-        """The answer of the API at *path*, which is JSON."""
+        """Call the API endpoint *path* and return its JSON response. Raises ScenarioError."""
         request = Request(f"{self._address}/api/v1/{path}?{urlencode(parameters)}", method="GET")
         for name, value in self._headers.items():
             request.add_unredirected_header(name, value)
@@ -216,7 +216,7 @@ class _Server:
         return body
 
     def _exchange(self, request: Request) -> tuple[int, str, bytes]:
-        """Status, header Location and body; the time-out is also for a body that comes slowly."""
+        """Send *request* and return the status, Location header and body. The timeout also covers a slow body."""
         deadline_s, chunks = time.monotonic() + self._timeout_s, []
         try:
             response = self._opener.open(request, timeout=self._timeout_s)

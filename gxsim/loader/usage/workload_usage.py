@@ -1,8 +1,11 @@
-"""Series of usage, matched to a cluster: means of pods, workloads and nodes, and the 95th percentile of workloads."""
+"""Match usage series to a cluster, and compute means for pods, workloads and nodes, and p95 for workloads.
+
+Usage from series or from the Model is checked against the node sizes, to catch mistakes such as 300 for 300m.
+"""
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from functools import cache, partial
 
@@ -10,9 +13,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import Document
+from gxsim.loader.files.documents import Document, dotted_path
 from gxsim.loader.usage.pod_workloads import PodNames
-from gxsim.loader.usage.usage_amounts import ABSURD
 from gxsim.loader.usage_formats.series import (
     CPU,
     LOOKBACK_S,
@@ -27,12 +29,44 @@ from gxsim.loader.usage_formats.series import (
 )
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.metrics import LEAST_MOMENTS
-from gxsim.util.units import counted, human_cpu, listed
+from gxsim.model.k8s.metrics import LEAST_MOMENTS, HostUsage, Usage
+from gxsim.model.k8s.node import Node
+from gxsim.model.spec.model import Model, NodeUsage
+from gxsim.util.units import counted, human_bytes, human_cpu, listed
 
-Amounts = NDArray[np.float64]  # (2,) CPU in millicores, memory in bytes; NaN where one is not known
+ABSURD = 10  # times the largest node; a smaller excess may be a deliberate experiment
+UNITS: Mapping[str, tuple[Callable[[float], str], int]] = {"cpu": (human_cpu, 1000), "memory": (human_bytes, 1024)}
+
+
+def notes_on_usage(model: Model, nodes: Sequence[Node], document: Document) -> Iterator[Note]:
+    """Yield a note for each usage entry in *model* that exceeds the largest node.
+
+    Raises ScenarioError at the line in *document* if it is implausibly large.
+    """
+    parts: Mapping[str, Sequence[Usage | HostUsage | NodeUsage]] = {
+        "usage": model.usage,
+        "hostUsage": model.host_usage,
+        "nodeUsage": model.node_usage,
+    }
+    entries = [(part, index, entry) for part, listed in parts.items() for index, entry in enumerate(listed)]
+    for resource, (format_amount, next_unit) in UNITS.items():
+        amounts = [max(node.capacity.get(resource, 0), node.allocatable.get(resource, 0)) for node in nodes]
+        largest = max(amounts, default=0)
+        for part, index, entry in entries:
+            used = entry.cpu_milli if resource == "cpu" else entry.memory_bytes
+            if not 0 < largest < used:
+                continue
+            path = (part, index, resource)
+            problem = f"{format_amount(used)} exceeds the capacity of the largest node ({format_amount(largest)})"
+            if used >= ABSURD * largest:
+                raise document.error(("spec", *path), f"{problem}; did you mean {format_amount(used / next_unit)}?")
+            source = document.at(("spec", *path))
+            yield Note(category=ASSUMED, subject=dotted_path(path), reason=problem, source=source)
+
+
+Amounts = NDArray[np.float64]  # (2,) CPU in millicores and memory in bytes; NaN if unknown
 MOST_LISTED = 10
-FILES_APART_S = 10**6 * LOOKBACK_S  # the moments of files without times are not the same
+FILES_APART_S = 10**6 * LOOKBACK_S  # offset that keeps the samples of files without timestamps apart
 
 
 def _by_name() -> defaultdict[str, Amounts]:
@@ -41,18 +75,18 @@ def _by_name() -> defaultdict[str, Amounts]:
 
 @dataclass(slots=True, kw_only=True)
 class SampledUsage:
-    """The means of ``pods``, of one pod of ``workloads``, and of ``nodes``; ``p95`` of one pod of workloads.
+    """Mean usage of ``pods`` and ``nodes``, and mean and ``p95`` usage per pod of ``workloads``.
 
-    ``containers`` has the mean memory of each container by pod. ``period_s`` are the first and the last time of the
-    samples that have one; ``has_moments`` says that others count, too. ``incomplete`` are the pods that do not
-    count, as a container of theirs has no measurement.
+    ``containers`` has each pod's mean memory by container. ``period_s`` is the first and last timestamp, and
+    ``has_untimed_samples`` means that samples without one were used too. ``incomplete`` holds the pods that were
+    skipped because a container has no samples.
     """
 
     pods: dict[str, Amounts] = field(default_factory=_by_name)
     workloads: dict[str, Amounts] = field(default_factory=_by_name)
     nodes: dict[str, Amounts] = field(default_factory=_by_name)
     p95: dict[str, Amounts] = field(default_factory=_by_name)
-    most_memory: dict[str, int] = field(default_factory=dict)  # of one pod of workloads, in bytes
+    most_memory: dict[str, int] = field(default_factory=dict)  # of any pod, by workload
     containers: dict[str, dict[str, float]] = field(default_factory=dict)
     period_s: tuple[float, ...] = ()
     has_moments: bool = False
@@ -60,9 +94,9 @@ class SampledUsage:
 
 
 def sampled_usage(cluster: Cluster, documents: Sequence[Document], notes: list[Note]) -> SampledUsage:
-    """What the series in *documents* say of *cluster*; those with times hold before those without.
+    """Summarise the series in *documents* for *cluster*. Timestamped series override those without times.
 
-    *notes* receives what matches nothing. Raises ScenarioError where the namespace of a pod is ambiguous.
+    *notes* receives the names that match nothing. Raises ScenarioError if a pod's namespace is ambiguous.
     """
     usage = SampledUsage()
     if not documents:
@@ -73,9 +107,11 @@ def sampled_usage(cluster: Cluster, documents: Sequence[Document], notes: list[N
         series = _matching(cluster, names, document, notes)
         _check_size(cluster, series, document.file)
         apart_s = 0 if file.has_times else number * FILES_APART_S
-        matched[file.has_times] += (one._replace(times_s=one.times_s + apart_s) if apart_s else one for one in series)
-    moments, history = (_take(usage, names, matched[has_times]) for has_times in (False, True))
-    usage.has_moments = bool(moments)
+        if apart_s:
+            series = [entry._replace(times_s=entry.times_s + apart_s) for entry in series]
+        matched[file.has_times] += series
+    untimed, history = (_take(usage, names, matched[has_times]) for has_times in (False, True))
+    usage.has_moments = bool(untimed)
     usage.period_s = (min(history), max(history)) if history else ()
     if lacking := sorted(usage.incomplete - usage.pods.keys()):
         reason = f"a container has no samples in {listed(lacking, MOST_LISTED // 3)}"
@@ -86,29 +122,29 @@ def sampled_usage(cluster: Cluster, documents: Sequence[Document], notes: list[N
 
 
 def _matching(cluster: Cluster, names: PodNames, document: Document, notes: list[Note]) -> list[Series]:
-    """The series of *document* that are about a node or a workload of *cluster*, each with its namespace."""
+    """Return the series in *document* that match a node or workload of *cluster*, with namespaces filled in."""
     file: UsageFile = document.value["usage"]
     note = partial(Note, subject=document.file, files=(document.file,))
     notes += [note(category=ASSUMED, reason=reason) for reason in file.assumed]
     notes += [note(category=UNKNOWN, reason=reason, first=True) for reason in file.unknown]
-    if not (file.unknown or any((one.values >= 0).any() for one in file.series)):
+    if not (file.unknown or any((series.values >= 0).any() for series in file.series)):
         notes.append(note(category=NO_EFFECT, reason="contains no samples", first=True))
-    subjects = {one.subject: one.subject for one in file.series if one.subject.container != PAUSE}
+    subjects = {series.subject: series.subject for series in file.series if series.subject.container != PAUSE}
     if file.may_be_containers:
         subjects = _as_containers(names, subjects)
     namespaces = _namespaces(names, subjects.values(), document)
-    nodes, known, others = {node.name for node in cluster.nodes}, dict[Subject, Subject](), set[str]()
+    nodes, resolved, unmatched = {node.name for node in cluster.nodes}, dict[Subject, Subject](), set[str]()
     for written, subject in subjects.items():
         subject = subject._replace(namespace=subject.namespace or namespaces.get(subject, ""))
         if subject.node in nodes or subject.namespace in _workloads(names, subject):
-            known[written] = subject
+            resolved[written] = subject
         else:
-            others.add(f"node {subject.node}" if subject.node else _key(subject).lstrip("/"))
-    if others:
-        reason = f"no matching workload or node in the input: {listed(sorted(others), MOST_LISTED)}"
-        subject_of_note = f"{counted(len(others), 'name')} in {document.file}"
+            unmatched.add(f"node {subject.node}" if subject.node else _key(subject).lstrip("/"))
+    if unmatched:
+        reason = f"no matching workload or node in the input: {listed(sorted(unmatched), MOST_LISTED)}"
+        subject_of_note = f"{counted(len(unmatched), 'name')} in {document.file}"
         notes.append(note(category=NO_EFFECT, subject=subject_of_note, reason=reason, first=True))
-    return [one._replace(subject=known[one.subject]) for one in file.series if one.subject in known]
+    return [series._replace(subject=resolved[series.subject]) for series in file.series if series.subject in resolved]
 
 
 def _key(subject: Subject) -> str:
@@ -120,52 +156,58 @@ def _workloads(names: PodNames, subject: Subject) -> Mapping[str, list[str]]:
 
 
 def _as_containers(names: PodNames, subjects: Mapping[Subject, Subject]) -> dict[Subject, Subject]:
-    """*subjects* with namespace and pod as pod and container, if more of them then are pods of the cluster."""
-    pairs = [one for one in subjects if one.namespace and not one.container]
-    if sum(bool(names.of_pod(one.namespace)) - (one.namespace in names.of_pod(one.pod)) for one in pairs) <= 0:
+    """Read the two name columns as pod and container, not namespace and pod, if that matches more pods."""
+    pairs = [subject for subject in subjects if subject.namespace and not subject.container]
+    if (
+        sum(
+            bool(names.of_pod(subject.namespace)) - (subject.namespace in names.of_pod(subject.pod))
+            for subject in pairs
+        )
+        <= 0
+    ):
         return dict(subjects)
-    swapped = {**subjects, **{one: Subject(pod=one.namespace, container=one.pod) for one in pairs}}
+    swapped = {**subjects, **{subject: Subject(pod=subject.namespace, container=subject.pod) for subject in pairs}}
     return {written: subject for written, subject in swapped.items() if subject.container != PAUSE}
 
 
 def _namespaces(names: PodNames, subjects: Iterable[Subject], document: Document) -> dict[Subject, str]:
-    """The namespace of the *subjects* that have none; ``kubectl top`` without -A shows only one."""
+    """Infer the namespace of each subject without one. ``kubectl top`` without -A shows a single namespace."""
     possible = {
-        one: set(names.of_present_pod(one.pod) or _workloads(names, one))
-        for one in subjects
-        if not (one.namespace or one.node)
+        subject: set(names.of_present_pod(subject.pod) or _workloads(names, subject))
+        for subject in subjects
+        if not (subject.namespace or subject.node)
     }
-    possible = {one: namespaces for one, namespaces in possible.items() if namespaces}
+    possible = {subject: namespaces for subject, namespaces in possible.items() if namespaces}
     common = set.intersection(*possible.values()) if possible and not document.value["usage"].has_times else set()
-    for one, namespaces in possible.items():
+    for subject, namespaces in possible.items():
         if len(common or namespaces) > 1:
-            where = (
-                f"{one.pod or one.workload} is ambiguous between the namespaces {listed(sorted(common or namespaces))}"
-            )
+            name = subject.pod or subject.workload
+            where = f"{name} is ambiguous between the namespaces {listed(sorted(common or namespaces))}"
             raise ScenarioError(
                 document.file, f"{where}; include namespaces in the usage data, as kubectl top pods -A does"
             )
-    return {one: min(common or namespaces) for one, namespaces in possible.items()}
+    return {subject: min(common or namespaces) for subject, namespaces in possible.items()}
 
 
-def _check_size(cluster: Cluster, series: Iterable[Series], file: str) -> None:
-    """Raise ScenarioError for CPU that must be in another unit."""
+def _check_size(cluster: Cluster, all_series: Iterable[Series], file: str) -> None:
+    """Raise ScenarioError if CPU values are so large that they must be in another unit."""
     largest = max((node.allocatable.get("cpu", 0) for node in cluster.nodes), default=0)
-    for one in series:
-        if largest and one.resource == CPU and (one.values > ABSURD * largest).sum() > len(one.values) / 2:
-            used = f"{one.subject.node or _key(one.subject)} uses {human_cpu(int(joined([one]).values.max(initial=0)))}"
+    for series in all_series:
+        if largest and series.resource == CPU and (series.values > ABSURD * largest).sum() > len(series.values) / 2:
+            peak_milli = int(joined([series]).values.max(initial=0))
+            used = f"{series.subject.node or _key(series.subject)} uses {human_cpu(peak_milli)}"
             remedy = "expected cores, or millicores written as 250m"
             raise ScenarioError(file, f"{used} CPU, but the largest node has {human_cpu(largest)}; {remedy}")
 
 
 def _take(usage: SampledUsage, names: PodNames, series: Iterable[Series]) -> list[float]:
-    """Put what *series* say into *usage*, and return the first and the last time of each."""
+    """Add the statistics of *series* to *usage*. Return the first and last sample time of each pod or node."""
     pooled, times_s = defaultdict[tuple[str, int], list[Samples]](list), list[float]()
     workloads = cache(lambda subject: _workloads(names, subject)[subject.namespace])
     for subject, resource, all_containers in _by_pod(series):
         containers = _whole(all_containers, names.containers.get(_key(subject), set()))
         if not containers:
-            usage.incomplete.update(_key(subject) for one in all_containers.values() if len(one.values))
+            usage.incomplete.update(_key(subject) for samples in all_containers.values() if len(samples.values))
             continue
         total = pod_total(containers)
         times_s += total.times_s[[0, -1]].tolist()
@@ -177,7 +219,9 @@ def _take(usage: SampledUsage, names: PodNames, series: Iterable[Series]) -> lis
         if subject.pod:
             usage.pods[_key(subject)][resource] = total.values.mean()
         if subject.pod and resource == MEMORY:
-            usage.containers[_key(subject)] = {name: float(one.values.mean()) for name, one in containers.items()}
+            usage.containers[_key(subject)] = {
+                name: float(samples.values.mean()) for name, samples in containers.items()
+            }
     for (workload, resource), pods in pooled.items():
         values = np.concatenate([pod.values for pod in pods])
         usage.workloads[workload][resource] = values.mean()
@@ -188,19 +232,21 @@ def _take(usage: SampledUsage, names: PodNames, series: Iterable[Series]) -> lis
     return times_s
 
 
-def _whole(containers: Mapping[str, Samples], of_pod: Set[str]) -> dict[str, Samples]:
-    """Those of *containers* that have samples. Where one of them or *of_pod* has none, only their total, if any."""
-    known = {name: samples for name, samples in containers.items() if len(samples.values)}
-    named = known.keys() - {""}
-    if named < containers.keys() - {""} or named < of_pod:
-        return {"": known[""]} if "" in known else {}
-    return known
+def _whole(containers: Mapping[str, Samples], expected: Set[str]) -> dict[str, Samples]:
+    """Return the containers with samples. If any in *containers* or *expected* has none, return only the pod total."""
+    sampled = {name: samples for name, samples in containers.items() if len(samples.values)}
+    named = sampled.keys() - {""}
+    if named < containers.keys() - {""} or named < expected:
+        return {"": sampled[""]} if "" in sampled else {}
+    return sampled
 
 
-def _by_pod(series: Iterable[Series]) -> Iterator[tuple[Subject, int, dict[str, Samples]]]:
-    """Each pod, workload or node with a resource, and the samples of its containers."""
+def _by_pod(all_series: Iterable[Series]) -> Iterator[tuple[Subject, int, dict[str, Samples]]]:
+    """Yield each pod, workload or node with a resource and its samples by container."""
     parts = defaultdict[tuple[Subject, int], dict[str, list[Series]]](dict)
-    for one in series:
-        parts[one.subject._replace(container=""), one.resource].setdefault(one.subject.container, []).append(one)
+    for series in all_series:
+        parts[series.subject._replace(container=""), series.resource].setdefault(series.subject.container, []).append(
+            series
+        )
     for (subject, resource), by_container in parts.items():
-        yield subject, resource, {name: joined(own) for name, own in by_container.items()}
+        yield subject, resource, {name: joined(pieces) for name, pieces in by_container.items()}

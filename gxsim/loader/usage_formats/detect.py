@@ -1,4 +1,4 @@
-"""Files with measured usage, known by their content."""
+"""Detect the format of a usage file from its content, and parse it."""
 
 from gxsim.loader.usage_formats.prometheus import is_answer, read_answer
 from gxsim.loader.usage_formats.series import UsageFile
@@ -8,19 +8,19 @@ FIRST_BYTES = 4096
 
 
 class QueriedUsage(str):
-    """The name of a server as an input beside files; ``usage`` is what it has answered."""
+    """A server's name that stands among the input paths. ``usage`` holds the server's response."""
 
     usage: UsageFile
 
 
 def is_usage(data: bytes) -> bool:
-    """Whether *data*, in UTF-8, begins as the output of ``kubectl top``, an answer of Prometheus or CSV of usage."""
-    begin = data[:FIRST_BYTES]
-    return is_answer(begin) or is_top(begin) or is_csv(begin)
+    """Return True if the UTF-8 *data* starts like ``kubectl top`` output, a Prometheus response or usage CSV."""
+    head = data[:FIRST_BYTES]
+    return is_answer(head) or is_top(head) or is_csv(head)
 
 
 def read_usage(file: str, data: bytes) -> UsageFile:
-    """The series in *data*, of which ``is_usage`` holds. Raises ScenarioError."""
+    """Parse *data*, which must satisfy ``is_usage``. Raises ScenarioError."""
     if is_answer(data[:FIRST_BYTES]):
         return read_answer(file, data)
     return (read_top if is_top(data[:FIRST_BYTES]) else read_csv)(file, data.decode())

@@ -1,6 +1,6 @@
-"""Answers of Prometheus to queries for usage into series.
+"""Build the PromQL queries for usage, and parse their responses into series.
 
-The format is that of docs/querying/api.md of Prometheus; metrics and labels are those of cAdvisor in the kubelet.
+The response format is in docs/querying/api.md of Prometheus. Metrics and labels are those of the kubelet's cAdvisor.
 """
 
 import re
@@ -17,14 +17,14 @@ from gxsim.util.units import listed
 CPU_COUNTER, WORKING_SET = "container_cpu_usage_seconds_total", "container_memory_working_set_bytes"
 RESOURCES = {"cpu": CPU, "memory": MEMORY}
 CLUSTER_LABEL = "cluster"  # by convention, on a server that holds several clusters
-MOST_CORES, LEAST_BYTES = 2**10, 2**16  # chosen: where nothing says what the values are, their size does
+MOST_CORES, LEAST_BYTES = 2**10, 2**16  # heuristic bounds that tell cores from bytes in unlabelled series
 LAST_UNIX_S = 1e11
 _BEGIN = re.compile(
     rb'\s*\{\s*(?:"status"\s*:\s*"(?:success|error)"\s*,\s*)?'
     rb'(?:"errorType"|"(?:data|isPartial|warnings)"\s*:.{0,200}?"result(?:Type)?"\s*:)',
     re.DOTALL,
 )
-_QUERY = "see docs/usage.md for the queries"
+_QUERY = "see docs/guides/measured-usage.md for the queries"
 
 
 class _Result(msgspec.Struct):
@@ -39,7 +39,7 @@ class _Data(msgspec.Struct, rename="camel"):
 
 
 class Reply(msgspec.Struct, rename="camel"):
-    """What the API answers to any query."""
+    """The envelope of every Prometheus API response."""
 
     status: str
     data: _Data | None = None
@@ -51,7 +51,7 @@ class Reply(msgspec.Struct, rename="camel"):
 def build_queries(matchers: Sequence[str] = ()) -> dict[str, str]:
     """Return the PromQL query for each resource, restricted by label *matchers*.
 
-    Unless a matcher chooses the clusters, their label is kept, so that ``read_answer`` notices a mix.
+    Unless a matcher selects the cluster, its label is kept, so that ``read_response`` notices a mix.
     """
     labels = "namespace, pod, container"
     if not any(re.match(rf"{CLUSTER_LABEL}\b", matcher) for matcher in matchers):
@@ -64,13 +64,13 @@ def build_queries(matchers: Sequence[str] = ()) -> dict[str, str]:
     }
 
 
-def is_answer(begin: bytes) -> bool:
-    """Whether a text with this *begin* is an answer of Prometheus to a query."""
-    return bool(_BEGIN.match(begin))
+def is_answer(head: bytes) -> bool:
+    """Return True if a file that starts with *head* is a Prometheus query response."""
+    return bool(_BEGIN.match(head))
 
 
 def read_answer(file: str, data: bytes) -> UsageFile:
-    """The series of pods and nodes in the answer *data* to a range query or an instant one. Raises ScenarioError."""
+    """Parse the response to a range or instant query into pod and node series. Raises ScenarioError."""
     try:
         reply = msgspec.json.decode(data, type=Reply)
         if reply.status != "success" or reply.data is None:
@@ -92,11 +92,11 @@ def read_answer(file: str, data: bytes) -> UsageFile:
             f"contains usage from several clusters ({listed(clusters, 3)}); select one, for example with ",
             example,
         )
-    stated = [_resource(file, labels) for _, labels, _ in named]
-    unstated = [points[:, 1] for (*_, points), resource in zip(named, stated, strict=True) if resource is None]
-    guess, assumed = _by_size(file, unstated)
+    labelled = [_resource(file, labels) for _, labels, _ in named]
+    unlabelled = [points[:, 1] for (*_, points), resource in zip(named, labelled, strict=True) if resource is None]
+    guess, assumed = _by_size(file, unlabelled)
     series = []
-    for (subject, labels, points), resource in zip(named, stated, strict=True):
+    for (subject, labels, points), resource in zip(named, labelled, strict=True):
         times_s, values = _rates(points) if labels.get("__name__") == CPU_COUNTER else points.T
         resource = guess if resource is None else resource
         series.append(Series(subject, resource, times_s, values * 1000 if resource == CPU else values))
@@ -107,7 +107,7 @@ def read_answer(file: str, data: bytes) -> UsageFile:
 
 
 def _points(result: _Result) -> NDArray[np.float64]:
-    """(samples, 2) time and value; a week of a cluster has millions, so that they do not become objects."""
+    """Return the (samples, 2) array of times and values. A week has millions, so they bypass JSON decoding."""
     text = bytes(result.values or result.value).translate(None, b'[]" \t\r\n')
     points = np.array(text.split(b",") if text and text != b"null" else (), float).reshape(-1, 2)
     if not ((points[:, 0] >= 0) & (points[:, 0] < LAST_UNIX_S)).all():
@@ -116,7 +116,10 @@ def _points(result: _Result) -> NDArray[np.float64]:
 
 
 def _subject(labels: Mapping[str, str]) -> Subject:
-    """What a series is about; nothing for other cgroups. ``pod_name`` is the label before Kubernetes 1.16."""
+    """Return the pod or node of a series, or an empty subject for other cgroups.
+
+    Before 1.16 the label is ``pod_name``.
+    """
     namespace, container = labels.get("namespace", ""), labels.get("container") or labels.get("container_name", "")
     if pod := labels.get("pod") or labels.get("pod_name"):
         return Subject(namespace=namespace, pod=pod, container=container)
@@ -125,7 +128,7 @@ def _subject(labels: Mapping[str, str]) -> Subject:
 
 
 def _resource(file: str, labels: Mapping[str, str]) -> int | None:
-    """What the labels of a series say that it measures; recording rules have the name of their metric in their own."""
+    """Return CPU or MEMORY from a series' labels, or None. Recording rules contain the name of their source metric."""
     name = labels.get("__name__", "")
     if CPU_COUNTER in name or WORKING_SET in name:
         return CPU if CPU_COUNTER in name else MEMORY
@@ -135,15 +138,20 @@ def _resource(file: str, labels: Mapping[str, str]) -> int | None:
 
 
 def _by_size(file: str, values: Sequence[NDArray[np.float64]]) -> tuple[int, tuple[str, ...]]:
-    """The resource of *values* whose series do not name it, and what is assumed."""
+    """Guess the resource of unlabelled *values* from their magnitude. Also return the assumption to report."""
     largest = max((float(part[np.isfinite(part)].max(initial=0)) for part in values), default=0)
     if MOST_CORES < largest < LEAST_BYTES:
         raise ScenarioError(file, f"values up to {largest:.0f} are implausible as cores or bytes; {_QUERY}")
     resource, words = (CPU, "CPU in cores") if largest <= MOST_CORES else (MEMORY, "memory in bytes")
-    return resource, (f"has no resource label; assumed to be {words} from the size of the values",) * bool(values)
+    if not values:
+        return resource, ()
+    return resource, (f"has no resource label; assumed to be {words} from the size of the values",)
 
 
 def _rates(points: NDArray[np.float64]) -> NDArray[np.float64]:
-    """(2, samples) times and increase per second of a counter; where it begins anew, the rate is negative: unknown."""
+    """Return the (2, samples) times and per-second rates of a counter.
+
+    A reset gives a negative rate, meaning unknown.
+    """
     steps = np.diff(points, axis=0)
     return np.array([points[1:, 0], steps[:, 1] / np.where(steps[:, 0] > 0, steps[:, 0], np.nan)])

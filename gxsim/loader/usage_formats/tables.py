@@ -1,6 +1,6 @@
-"""Usage in tables: what ``kubectl top`` prints, and CSV.
+"""Parse usage from ``kubectl top`` output and CSV.
 
-The columns of the former are those of k8s.io/kubectl pkg/metricsutil/metrics_printer.go.
+The ``kubectl top`` columns follow k8s.io/kubectl pkg/metricsutil/metrics_printer.go.
 """
 
 import math
@@ -16,20 +16,20 @@ from gxsim.util.csv_table import MAX_TITLE_LINES, SEPARATORS, parse_table, split
 from gxsim.util.units import parse_quantity
 
 NOT_KNOWN = ("<unknown>", "unknown", "", "nan", "null", "n/a", "#n/a")
-LEAST_MEMORY_BYTES = 2**16  # chosen: no process runs in less, so that such figures have another unit
-# What stands between the tables: messages of kubectl, a prompt, and what date prints in a loop.
+LEAST_MEMORY_BYTES = 2**16  # heuristic: no process uses less, so smaller values are in another unit
+# Lines between tables: kubectl messages, shell prompts, and the output of date in a loop.
 _MESSAGE = r"(?:[WEI]\d{4} |Warning: |[$#>] |PS |\d{10}\b|[^\n]{0,30}?\d:\d\d:\d\d)[^\n]*"
 _CPU_CELL = re.compile(r"\d+m|<unknown>")
 _HEADINGS = r"(?:(?:NAMESPACE|POD|NAME)[ \t]+){1,3}CPU\(cores\)"
 _ROW = r"(?:[a-z0-9][\w.-]*[ \t]+){1,2}(?:[\w.-]+[ \t]+)?(?:\d+m|<unknown>)[ \t]+(?:\d+(?:Mi|%)|<unknown>)"
 _TOP = re.compile(rf"\s*(?>{_MESSAGE}\n\s*)*(?:{_HEADINGS}|{_ROW})".encode())
-_NO_ROW = re.compile(rf"\s*(?:{_MESSAGE}|[_\s]*|\d+m\s+\d+Mi(?:\s+\d+Mi)?\s*)")  # --sum ends with a rule and the sums
+_NO_ROW = re.compile(rf"\s*(?:{_MESSAGE}|[_\s]*|\d+m\s+\d+Mi(?:\s+\d+Mi)?\s*)")  # --sum adds a rule and the totals
 _TOP_FIELDS = {1: ("pod",), 2: ("namespace", "pod"), 3: ("namespace", "pod", "container")}
 # A manifest may embed a table. These begin JSON, or a comment, list item, key or indented block of YAML.
 _JSON = re.compile(r'\s*(?:\{|\[\s*[{\["])')
 _YAML_LINE = re.compile(r"[ #]|- |[^,;\t|]*:(?:\s|$)")
 _TIMES = ("time", "timestamp")
-# The resource of each column of a CSV file, and the millicores or bytes that 1 stands for.
+# The resource of each CSV column, and its unit in millicores or bytes.
 _AMOUNTS = {
     "cpu": (CPU, 1000),
     "cpu_cores": (CPU, 1000),
@@ -42,14 +42,14 @@ _AMOUNTS = {
 }
 
 
-def is_top(begin: bytes) -> bool:
-    """Whether a text with this *begin* is what ``kubectl top`` prints."""
-    return bool(_TOP.match(begin))
+def is_top(head: bytes) -> bool:
+    """Return True if a file that starts with *head* is ``kubectl top`` output."""
+    return bool(_TOP.match(head))
 
 
-def is_csv(begin: bytes) -> bool:
-    """Return True if *begin* has a CSV header that names what was measured, and CPU or memory."""
-    text = begin.decode(errors="replace").lstrip()
+def is_csv(head: bytes) -> bool:
+    """Return True if *head* has a CSV header that names what was measured, and CPU or memory."""
+    text = head.decode(errors="replace").lstrip()
     if _JSON.match(text):
         return False
     lines = [line for line in text.splitlines() if line.strip()][: MAX_TITLE_LINES + 1]
@@ -63,7 +63,7 @@ def _is_header(cells: Sequence[str]) -> bool:
 
 
 def read_top(file: str, text: str) -> UsageFile:
-    """The pods, containers and nodes in *text*, which may be the output of several calls. Raises ScenarioError."""
+    """Parse the output of one or more ``kubectl top`` calls for pods, containers or nodes. Raises ScenarioError."""
     rows, headings, is_unsure = UsageRows(), list[str](), False
     for number, line in enumerate(text.splitlines(), 1):
         cells = line.split()
@@ -91,7 +91,7 @@ def read_top(file: str, text: str) -> UsageFile:
 
 
 def read_csv(file: str, text: str) -> UsageFile:
-    """The rows of *text*, one for each sample of a pod, a container, a workload or a node. Raises ScenarioError."""
+    """Parse a CSV table with one sample of a pod, container, workload or node per row. Raises ScenarioError."""
     table = parse_table(file, text, is_header=_is_header, pads_rows=False)
     headings = _headings(table.header)
     try:
@@ -112,7 +112,7 @@ def read_csv(file: str, text: str) -> UsageFile:
         except ValueError as error:
             raise table.error(line, str(error)) from None
     series = rows.series()
-    memory = [one.values for one in series if one.resource == MEMORY and (one.values > 0).any()]
+    memory = [entry.values for entry in series if entry.resource == MEMORY and (entry.values > 0).any()]
     if memory and not any((values >= LEAST_MEMORY_BYTES).any() for values in memory):
         raise ScenarioError(
             file, "the memory values are too small to be bytes; add a unit (512Mi), or name the column memory_mib"
@@ -121,7 +121,7 @@ def read_csv(file: str, text: str) -> UsageFile:
 
 
 def _headings(cells: Sequence[str]) -> list[str]:
-    """``cpu_cores`` for ``CPU (cores)``; among the headings of ``kubectl top pods``, what NAME stands for."""
+    """Normalise headings, as in ``cpu_cores`` for ``CPU (cores)``. kubectl's NAME becomes ``pod`` or ``container``."""
     names = ["_".join(re.findall(r"[a-z0-9]+", cell.lower())) for cell in cells]
     if names[-3:] == ["name", "cpu_cores", "memory_bytes"]:
         names[-3] = "container" if "pod" in names else "pod"
@@ -139,16 +139,16 @@ def _amount_columns(headings: Sequence[str]) -> dict[str, tuple[int, int]]:
 def _subject(row: Mapping[str, str]) -> Subject:
     for name in ("pod", "workload"):
         if row.get(name):
-            namespace, _, own = row[name].rpartition("/")
+            namespace, _, object_name = row[name].rpartition("/")
             namespace = row.get("namespace") or namespace
-            return Subject(namespace=namespace, container=row.get("container", ""), **{name: own})
+            return Subject(namespace=namespace, container=row.get("container", ""), **{name: object_name})
     if not row.get("node"):
         raise ValueError("the row has no pod, workload or node")
     return Subject(node=row["node"])
 
 
 def _amount(cell: str, scale: int) -> float:
-    """A number or a quantity times *scale*; NaN where it is not known."""
+    """Parse a number or quantity and multiply it by *scale*. Return NaN if it is unknown. Raises ValueError."""
     if cell.lower() in NOT_KNOWN:
         return math.nan
     cell = re.sub(r" ?([KMGT]i)B$", r"\1", cell) if cell.endswith("iB") else cell  # as Grafana exports them
@@ -165,7 +165,7 @@ def _amount(cell: str, scale: int) -> float:
 
 @lru_cache(maxsize=1 << 14)
 def _unix_s(cell: str) -> float:
-    """A time in ISO 8601, which is UTC unless it says otherwise, or in seconds or milliseconds since 1970."""
+    """Parse ISO 8601 (UTC by default), Unix seconds or Unix milliseconds into Unix seconds. Raises ValueError."""
     if re.fullmatch(r"\d{1,10}(\.\d*)?|\d{10},\d+|\d{13}", cell):
         return float(cell.replace(",", ".")) / (1000 if cell.isdecimal() and len(cell) == 13 else 1)
     try:
