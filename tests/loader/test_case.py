@@ -1,4 +1,4 @@
-"""Whatever a user has becomes one Case."""
+"""Loading any mix of inputs into one Case."""
 
 from datetime import UTC, datetime
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Manifests into a Cluster: defaults, what is applied twice, what is not modelled, what is refused."""
+"""Building a Cluster from manifests: defaults, duplicates, unmodelled objects and rejections."""
 
 import gzip
 import re

@@ -1,4 +1,4 @@
-"""ResourceQuotas of a snapshot refuse objects that manifests beside it add."""
+"""A snapshot's ResourceQuotas reject objects that manifests add."""
 
 import json
 from functools import partial

@@ -1,4 +1,4 @@
-"""New pods that name a ServiceAccount, ConfigMap or Secret which the input lacks."""
+"""New pods that reference a missing ServiceAccount, ConfigMap or Secret."""
 
 import pytest
 

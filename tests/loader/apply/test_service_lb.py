@@ -1,4 +1,4 @@
-"""ServiceLB of K3s takes the ports of each Service of type LoadBalancer on every node."""
+"""K3s ServiceLB binds the ports of each LoadBalancer Service on every node."""
 
 from pathlib import Path
 

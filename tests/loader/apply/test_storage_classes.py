@@ -1,4 +1,4 @@
-"""Snapshots without StorageClasses: new claims get volumes like those that the cluster has."""
+"""In a snapshot without StorageClasses, new PVCs get volumes like the existing ones."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""KubeSchedulerConfiguration files: what they change in a profile, and what they are refused for."""
+"""How a KubeSchedulerConfiguration changes the profile, and when it is rejected."""
 
 from contextlib import suppress
 from pathlib import Path

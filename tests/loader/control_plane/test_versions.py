@@ -1,4 +1,4 @@
-"""Each row of the table of versions and distributions: one input, and what comes of it under several releases."""
+"""Each version rule, tested with one input under several releases."""
 
 import json
 from collections.abc import Callable

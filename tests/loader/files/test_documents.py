@@ -1,4 +1,4 @@
-"""Files into documents: lines, lists, Kubernetes' reading of scalars, and errors that say where."""
+"""Parsing files into documents: line numbers, lists, Kubernetes' scalar rules and located errors."""
 
 import gzip
 import hashlib

@@ -1,4 +1,4 @@
-"""The strict reader: declared fields, units, bounds, nearest names."""
+"""The strict decoder: declared fields, units, bounds and suggestions."""
 
 from dataclasses import dataclass
 from pathlib import Path

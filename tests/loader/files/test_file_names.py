@@ -1,4 +1,4 @@
-"""Results call files by names that do not depend on the working directory, or on how the user wrote their paths."""
+"""File names in results do not depend on the working directory or on how paths were written."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Ingresses: what ``paths`` follows of their annotations, and what a snapshot keeps of them."""
+"""The Ingress annotations that ``paths`` simulates and that a snapshot keeps."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""PriorityClasses that the input lacks, or that the cluster lacks."""
+"""PriorityClasses that are missing from the input or from the cluster."""
 
 import json
 from collections.abc import Iterable

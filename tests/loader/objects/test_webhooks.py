@@ -1,4 +1,4 @@
-"""A webhook with failurePolicy Fail refuses the pods that it matches while its Service does not answer."""
+"""A webhook with failurePolicy Fail rejects matching pods while its Service is down."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A Scenario builds on its ``base`` and changes it by ``patches``; each field knows the file that it comes from."""
+"""A Scenario extends its ``base`` with ``patches``, and each field keeps its source location."""
 
 import gzip
 import ipaddress

@@ -1,4 +1,4 @@
-"""Names in a Model and a Placement: refused where an answer needs them, else listed as without effect."""
+"""Unknown names in a Model or Placement are errors if an answer needs them, and notes otherwise."""
 
 from dataclasses import replace
 from pathlib import Path

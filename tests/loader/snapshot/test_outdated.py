@@ -1,4 +1,4 @@
-"""Exports of one cluster from different times: the newest one says which pods exist."""
+"""Among exports of one cluster from different times, the newest decides which pods exist."""
 
 import json
 from itertools import permutations

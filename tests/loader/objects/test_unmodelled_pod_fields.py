@@ -1,4 +1,4 @@
-"""Fields of pods that gxsim cannot follow are listed, with what is not known because of them."""
+"""Pod fields that gxsim does not simulate are reported with their consequences."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The order of files decides nothing: manifests and edited exports are applied to the snapshot."""
+"""File order does not matter: manifests and edited exports are applied to the snapshot."""
 
 import copy
 import json

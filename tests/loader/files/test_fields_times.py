@@ -1,4 +1,4 @@
-"""Times and days are read as they are commonly written, where that has one meaning."""
+"""Times and dates are accepted in their common spellings if these are unambiguous."""
 
 from datetime import date
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Loading and starting cost the same for each object however many there are, and what is equal is held once."""
+"""Loading and start-up scale linearly with the number of objects, and equal values are shared."""
 
 import cProfile
 import json

@@ -1,4 +1,4 @@
-"""Input that names what is not there, or asks for what cannot be, is answered with its real cause."""
+"""Errors about missing objects and impossible requests name the root cause."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The loader holds only what gxsim reads."""
+"""The loader keeps only the fields that gxsim reads."""
 
 import gzip
 import json

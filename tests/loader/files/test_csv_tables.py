@@ -1,4 +1,4 @@
-"""Tables of users are read as programs and spreadsheets save them, or refused with file, line and column."""
+"""CSV files are read as programs and spreadsheets save them, or rejected with file, line and column."""
 
 import gzip
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""What two inputs have in common is read once, and each is the same as if it were read alone."""
+"""Parts shared by two inputs are read once, with the same result as reading each input alone."""
 
 import json
 import os

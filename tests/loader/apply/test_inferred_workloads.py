@@ -1,4 +1,4 @@
-"""Manifests beside a snapshot: every answer is about the cluster as it is once they are applied."""
+"""Manifests next to a snapshot are applied before any question is answered."""
 
 import json
 from pathlib import Path

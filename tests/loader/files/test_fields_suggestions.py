@@ -1,4 +1,4 @@
-"""What is nearly right in an input is refused with what was likely meant, never read as something else."""
+"""A near miss in an input is rejected with a suggestion and never misread."""
 
 from pathlib import Path
 

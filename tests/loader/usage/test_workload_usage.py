@@ -1,4 +1,4 @@
-"""Usage from kubectl top, saved answers of Prometheus and CSV, and headroom by it."""
+"""Usage from kubectl top, saved Prometheus responses and CSV, and the headroom computed from it."""
 
 from pathlib import Path
 
@@ -218,5 +218,5 @@ def test_a_table_in_a_folder_is_named_as_not_read(snapshot: Path) -> None:
 
 
 def test_the_documented_queries_are_those_that_a_server_is_asked() -> None:
-    page = (ROOT / "docs/usage.md").read_text()
+    page = (ROOT / "docs/guides/measured-usage.md").read_text()
     assert all(query in page for query in build_queries().values())

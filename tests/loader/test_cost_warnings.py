@@ -1,4 +1,4 @@
-"""An input within the bounds that will take long says so before the work."""
+"""An input that is within the limits but slow triggers a warning before the work starts."""
 
 import sys
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Usage from a server: a real Prometheus on loopback, and small servers that answer as proxies in front of one do."""
+"""Querying usage from a real Prometheus on loopback, and from mock servers that act like proxies."""
 
 import csv
 import io

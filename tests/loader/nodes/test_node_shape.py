@@ -1,4 +1,4 @@
-"""Nodes that only their shape describes are whole nodes: disk, labels of the kubelet, GPUs, volumes; so are twins."""
+"""Nodes built from a shape or cloned are complete: disk, kubelet labels, GPUs and volume limits."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Where the control plane and its etcd run, as distributions of Kubernetes show it, and which losses end it."""
+"""Detecting control-plane nodes and etcd in each distribution, and the node failures that stop them."""
 
 import json
 from collections.abc import Mapping, Sequence

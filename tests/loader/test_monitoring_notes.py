@@ -1,4 +1,4 @@
-"""What a run says of the inputs that only its monitoring reads."""
+"""A run's notes on inputs that only monitoring reads."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Inputs that are far larger than any cluster are refused at once, with what they would come to."""
+"""Inputs far larger than any real cluster are rejected immediately, with their size."""
 
 import gzip
 import io

@@ -1,4 +1,4 @@
-"""Usage, node shapes and recordings follow the same rules for CSV."""
+"""Usage files, node shapes and recordings all follow the same CSV rules."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""A large List in YAML is read item by item, and gives what it gives as a whole."""
+"""Parsing a large YAML List item by item gives the same result as parsing it whole."""
 
 import tracemalloc
 

@@ -1,4 +1,4 @@
-"""Manifests beside a HorizontalPodAutoscaler: it, not the manifest, decides how many replicas there are in the end."""
+"""An HPA, not the manifest, decides the final number of replicas."""
 
 import json
 from pathlib import Path
@@ -111,8 +111,8 @@ def test_whatif_leaves_the_replicas_to_the_autoscaler_unless_they_are_asked_for(
     [
         (2, "sets it back from 2 to its minimum of 4 replicas"),
         (12, "sets it back from 12 to its maximum of 10 replicas"),
-        (5, "is taken to leave it at 5 replicas"),
-        (0, "is taken to leave it at 0 replicas"),
+        (5, "is assumed to leave it at 5 replicas"),
+        (0, "is assumed to leave it at 0 replicas"),
     ],
 )
 def test_scaling_by_hand_says_what_the_autoscaler_would_do(tmp_path: Path, replicas: int, said: str) -> None:

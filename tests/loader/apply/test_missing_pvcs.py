@@ -1,4 +1,4 @@
-"""Claims that new pods need beside a snapshot without claims: they are taken to exist, and the answer says so."""
+"""If a snapshot has no PVCs, those of new pods are assumed to exist, with a note."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""What the input does not give comes from the cluster's version and distribution, and is listed."""
+"""Unset control plane settings come from the cluster's version and distribution, and are reported."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Files of two clusters are refused, in either order; those of one cluster are read together as before."""
+"""Files from two clusters are rejected in either order. Files from one cluster are merged."""
 
 import copy
 import json

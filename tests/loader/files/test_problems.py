@@ -1,4 +1,4 @@
-"""A refusal names its cause: the file and line, the value as it was written, the files that were not read."""
+"""An error names its cause: the file and line, the value as written, and any skipped files."""
 
 import gzip
 import io
