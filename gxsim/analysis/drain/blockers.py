@@ -80,7 +80,7 @@ REMEDIES = {  # for a node that returns after maintenance
     "volume zone": "add a node in {area}",
     "hostPath": "copy the data first, unless the nodes share it",
     LOCAL_DATA: "back up the data first, unless it is replicated",
-    "bare pod": "start the pod on another node first",
+    "bare pod": "run it under a controller, or recreate it afterwards",
     Cause.FAILED_JOB: "wait for the Job to finish, or recreate it afterwards",
     "node name": CAUSES["node name"],
     "one-off pod": "wait for the pod to finish",

@@ -81,6 +81,7 @@ from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, called_or_dependent
 from gxsim.simulation.dependencies.states import MAY_FAIL
+from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.results.health import FAILING, lasting_by_policies, outage_table
 from gxsim.simulation.results.ranges import Figure
 from gxsim.simulation.upgrade import TIMEOUT_S
@@ -180,6 +181,8 @@ class DrainPlan(Answer):
         Number of runs, and of runs in which every drain completes.
     ranges : Table or None
         Distribution of each metric over the runs. None for a single run.
+    only_control_plane_node : str
+        The drained node that runs the only API server, if any.
     model : Model or None
         The Model with the request paths that ``failing`` names.
     """
@@ -204,6 +207,7 @@ class DrainPlan(Answer):
     ranges: Table | None = None
     fastest_duration_s: float | None = None
     slowest_duration_s: float | None = None
+    only_control_plane_node: str = ""
     fastest_helped_s: float | None = None
     slowest_helped_s: float | None = None
     remedy_patches: tuple[Patch, ...] = ()
@@ -449,6 +453,8 @@ def _with_outages(
 ) -> DrainPlan:
     """Add the outages, failed Jobs and verdict of *run* to *plan*. Its ranges cover this run only."""
     down = {outage.name for outage in outages if outage.kind is OutageKind.SERVICE}
+    roles = control_plane_roles(start.state, health.model)
+    servers = [start.state.nodes[node].name for node in roles.api_servers or roles.nodes]
     return replace(
         plan,
         verdict=drain_verdict(start.state, outages, obstacles, plan.pods, is_done=plan.done),
@@ -456,6 +462,7 @@ def _with_outages(
         away=SERVICES_AWAY.table(services_away(health, outages, ())),
         quorums=QUORUMS.table(quorums(health, ())),
         jobs=lost_jobs(start, run),
+        only_control_plane_node=servers[0] if len(servers) == 1 and servers[0] in plan.nodes.columns["node"] else "",
         seed=start.seed,
         done_runs=int(plan.done),
         **as_range(duration_s=plan.duration_s, helped_s=plan.helped_s),

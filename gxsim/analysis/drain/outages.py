@@ -1,7 +1,7 @@
 """Report the outages and affected pods of a drain or an upgrade, as result tables and as a verdict."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import numpy as np
@@ -150,10 +150,10 @@ def is_unreplicated_database(state: ClusterState, pod: int) -> bool:
 
 
 def services_away(health: Health, outages: Iterable[Outage], turns: Sequence[Turn]) -> list[dict[str, Any]]:
-    """Build the rows of ``SERVICES_AWAY``, worst first. Causes are those of each Service's first downtime."""
+    """Build the rows of ``SERVICES_AWAY``, worst first. Causes are those of each Service's longest downtime."""
     by_service = {outage.name: outage for outage in outages if outage.kind is OutageKind.SERVICE}
     rows = []
-    for failing in outage_table(health, by_service.values(), BEGIN_S).rows():
+    for failing in outage_table(health, map(_longest_part, by_service.values()), BEGIN_S).rows():
         outage = by_service[failing["object"]]
         unhealthy = health.intervals(outage.vertex, BEGIN_S) if outage.is_certain else ()
         at_risk = [interval for interval in unhealthy if interval.state == MAY_FAIL]
@@ -166,6 +166,11 @@ def services_away(health: Health, outages: Iterable[Outage], turns: Sequence[Tur
             }
         )
     return sorted(rows, key=_worst_first)
+
+
+def _longest_part(outage: Outage) -> Outage:
+    longest = max(outage.intervals, key=lambda interval: interval.to_s - interval.from_s)
+    return replace(outage, intervals=(longest,))
 
 
 def _worst_first(row: Row) -> tuple[bool, bool, float, str]:

@@ -402,7 +402,14 @@ def index_of(documents: Documents, name: str, where: Argument, *, kind: str = ""
     target = choose(name, default_targets, where) or choose(name, (target for target in known if "/" in name), where)
     if target is None:
         written = name if "/" in name or not kind else f"{kind.lower()}/{name}"
-        names = [target.written.removeprefix("default/") for target in known]
+        names = [target.written.removeprefix("default/") for target in (known if "/" in name else default_targets)]
+        namesakes = [
+            target for target in known if target.name == name and "replicas" in _spec(documents[known[target][-1]])
+        ]
+        if namesakes:
+            raise ScenarioError(
+                where, f"{name!r} is a {namesakes[0].kind}, not a built-in workload such as a Deployment"
+            )
         if not kind and (near := nearest_name(name, [candidate.key for candidate in default_targets])):
             names = [near] if name.partition("/")[0] == near.partition("/")[0] else names
         raise ScenarioError(where, f"there is no {written!r}; {unknown_name(written, names)}")

@@ -103,12 +103,14 @@ class Rate:
         """The natural logarithm of the monthly growth factor."""
         return math.log1p(self.percent / 100) * PERIODS_PER_MONTH[self.period]
 
-    def grow(self, month: int) -> str:
+    def grow(self, month: int, *, round_up: bool = False) -> str:
         """Format the total growth until *month* as a ``--grow`` value.
 
-        It is rounded, so a year of ``10%/year`` is ``10%``.
+        It is rounded, so a year of ``10%/year`` is ``10%``. *round_up* gives a whole percentage.
         """
         percent = 100 * math.expm1(min(month * self.monthly_log, math.log(MOST_FACTOR)))
+        if round_up:
+            percent = math.ceil(round(percent, 4))
         amount = f"{percent:.4f}".rstrip("0").rstrip(".")
         return f"{self.name}={amount}%" if self.name else f"{amount}%"
 

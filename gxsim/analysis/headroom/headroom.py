@@ -410,7 +410,8 @@ def headroom_of(
         for node, reasons in violations.items()
         if now.by_node[node] or INELIGIBLE_NODES.isdisjoint(reason.constraint for reason in reasons)
     ]
-    requests = state.template_requests[state.pod_template[state.pod_active]][:, [CPU, MEMORY]]
+    is_bound = state.pod_active & (state.pod_node != PENDING)
+    requests = state.template_requests[state.pod_template[is_bound]][:, [CPU, MEMORY]]
     return Headroom(
         name=increment.name,
         fits=_fits_table(state, worst, losses, has_p95=usage),

@@ -48,11 +48,9 @@ def own_tenant(placed: Placed, namespaces: Sequence[str]) -> tuple[Cluster, Note
         autoscalers=tuple(hpa for hpa in cluster.autoscalers if hpa.target[1] in namespaces),
     )
     cpu, memory = (sum(template.requests.get(name, 0) for template in templates) for name in ("cpu", "memory"))
-    reason = (
-        f"a copy has {counted(len(templates), 'pod')} that request {human_cpu(cpu)} CPU and {human_bytes(memory)}, "
-        "without DaemonSets, Jobs and CronJobs"
-    )
-    return tenant, Note(category=ASSUMED, subject=f"tenant {', '.join(namespaces)}", reason=reason, first=True)
+    size = f"{counted(len(templates), 'pod')}, {human_cpu(cpu)} CPU and {human_bytes(memory)}"
+    subject = f"a copy of {', '.join(namespaces)} needs {size}"
+    return tenant, Note(category=ASSUMED, subject=subject, reason="without DaemonSets, Jobs and CronJobs", first=True)
 
 
 def with_lacking_classes(tenant: Cluster, cluster: Cluster) -> tuple[Cluster, list[Note]]:

@@ -4,11 +4,13 @@ from typing import Annotated
 
 import typer
 
+from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.common.view import View, with_view
 
 
 @with_view()
+@with_edits
 def explain(
     pod: Annotated[
         str,
@@ -22,6 +24,7 @@ def explain(
     set_var: Variables = None,
     strict: Strict = False,
     *,
+    edits: Edits,
     view: View,
 ) -> None:
     """Explain where a pod is scheduled, or why a Service is down.
@@ -38,7 +41,9 @@ def explain(
     from gxsim.cli.common.output import variables_of
     from gxsim.report.commands.explain import explain_answer
 
-    case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
+    variables = variables_of(set_var)
+    case = case_of(filename, node_shape or (), variables, scheduler_config, strict=strict)
+    case = edits.made_to(case, view, variables, strict=strict)
     explained = explain_pod(case, view.in_namespace(pod), node, at=at)
     show_answer(explain_answer(explained), view)
     fails = (

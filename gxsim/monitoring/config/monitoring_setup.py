@@ -16,9 +16,8 @@ from gxsim.loader.files.monitoring_files import (
 )
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note
 from gxsim.model.k8s.cluster import KIND_NOT_MODELLED
-from gxsim.model.prometheus.alert_rules import RuleGroup
 from gxsim.model.prometheus.labels import labels_of
-from gxsim.model.prometheus.prometheus import MonitoringSetup, Prometheus
+from gxsim.model.prometheus.prometheus import MonitoringSetup, Prometheus, RuleGroup
 from gxsim.monitoring.config.alertmanager_servers import alertmanager_servers
 from gxsim.monitoring.config.alertmanager_targets import alertmanagers_for
 from gxsim.monitoring.config.model_monitoring import StatedMonitoring
@@ -303,7 +302,8 @@ def _with_stock_jobs(
         cause = "the added rules refer to jobs that it does not scrape"
     if names := list(dict.fromkeys(job.job_name for job in jobs)):
         reason = f"{cause}; these kube-prometheus jobs are assumed: {listed(names, len(names))}"
-        objects.note(ASSUMED, f"jobs of {server.subject}", reason, server.source, first=True)
+        name = server.subject if server.source else "Prometheus"
+        objects.note(ASSUMED, f"{name} scrapes the standard kube-prometheus jobs", reason, server.source, first=True)
     for job in jobs:
         if hidden_reason := why_hidden(job.discoveries[0].process, objects.distribution):
             reason = f"it is assumed to have targets; on the real cluster it has none by default, as {hidden_reason}"

@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 from gxsim.analysis.review.findings import ACCEPTED, CATALOGUE, CLUSTER, ERROR, FAIL_ON, FINDINGS, INFO, WARNING
 from gxsim.analysis.review.source.repository import repository_path
+from gxsim.analysis.snapshot.live import LIVE_FILE
 from gxsim.model.base.table import Table
 from gxsim.report.ci.findings import format_location
 from gxsim.report.text.junit import Check, junit_xml
@@ -26,7 +27,7 @@ def with_repository_paths(findings: Table, file_names: Mapping[str, str]) -> Tab
     A finding names its file from the working directory, or by its entry in *file_names* if the path was absolute.
     """
     absolute = {name: file for file, name in file_names.items() if Path(file).is_absolute()}
-    names = {name for name in findings.columns["file"] if name and not name.startswith("<stdin>")}
+    names = {name for name in findings.columns["file"] if name and not name.startswith(("<stdin>", LIVE_FILE))}
     paths = {name: repository_path(absolute.get(name, name)) for name in names}
     return FINDINGS.table({**row, "file": paths.get(row["file"]) or row["file"]} for row in findings.rows())
 

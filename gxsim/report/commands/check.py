@@ -4,11 +4,15 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from pathlib import PurePath
 
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.review.check import Checked
 from gxsim.analysis.review.check_rules.access_rules import ESCALATION
 from gxsim.analysis.review.findings import ACCEPTED, ERROR, INFO, WARNING, Finding
+from gxsim.model.k8s.names import name_in
+from gxsim.report.capacity.names import first_that_fits
 from gxsim.report.ci.findings import (
     LEVELS,
+    MAX_FIXES,
     MAX_HEADLINE_LENGTH,
     count_severities,
     findings_grid,
@@ -16,8 +20,8 @@ from gxsim.report.ci.findings import (
     format_location,
     idle_exceptions,
     table_grid,
-    top_fixes,
 )
+from gxsim.report.common.advice import MAX_FIX_LENGTH, as_sentence
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.view import Answer, Fix
 from gxsim.report.terminal import DEFAULT_WIDTH
@@ -27,7 +31,8 @@ from gxsim.util.units import counted, listed
 MAX_ROWS = 12  # leaves the rest of the screen for the verdict, fixes and caveats
 MAX_LOCATION_LENGTH = 21
 MIN_NAME_LENGTH = 12
-COLUMN_GAPS = 6
+COLUMN_GAP = 2
+ELLIPSIS = "…"
 
 Group = list[Finding]  # findings that share a row, worst first
 
@@ -39,15 +44,16 @@ def check_answer(checked: Checked) -> Answer:
     problems = [finding for finding in leading if finding.severity in (ERROR, WARNING)]
     scope = counted(checked.workloads, "workload") + (f" in {checked.namespace}" if checked.namespace else "")
     counts = count_severities(leading)
-    shown, hidden = _limit_rows(_group_by_problem([group for group in causes if group[0].severity != ACCEPTED]))
-    failed_node = next((finding.failed_node for finding in problems if finding.failed_node), "")
+    groups = _group_by_problem([group for group in causes if group[0].severity != ACCEPTED])
+    shown, hidden = _limit_rows(groups)
+    failure = next((finding for finding in problems if finding.failed_node), None)
     return Answer(
         verdict=checked.verdict,
-        headline=_headline(problems[0]) if problems else f"No errors or warnings in {scope}.",
-        table=_summary_grid(shown),
+        headline=_headline(problems[0], failure) if problems else f"No errors or warnings in {scope}.",
+        table=_summary_grid(shown, is_snapshot=checked.beginning.running > 0),
         facts=[*([f"{counts}.{_format_hidden(hidden)}"] if counts else []), *idle_exceptions(checked.exceptions)],
-        fixes=_fixes(checked, problems),
-        next_command=["lose", failed_node] if failed_node else (),
+        fixes=_fixes(checked, groups, failure),
+        next_command=["lose", failure.failed_node] if failure else (),
         caveats=[f"{text}." for text in checked.unknown],
         details=lambda: _detail_grids(checked),
         document=lambda: tables_document(
@@ -64,27 +70,43 @@ def check_answer(checked: Checked) -> Answer:
     )
 
 
-def _headline(worst: Finding) -> str:
+def _headline(worst: Finding, failure: Finding | None) -> str:
+    """Name the worst finding. Unless something is down already, add the worst node *failure*, often only a warning."""
     headline = format_headline(worst)
-    if len(headline) <= MAX_HEADLINE_LENGTH:
-        return headline
-    return f"{_describe([worst], MAX_HEADLINE_LENGTH - 1)}."
+    candidates = [headline, f"{_describe([worst], MAX_HEADLINE_LENGTH - 1)}."]
+    if failure and failure is not worst and worst.verdict <= Verdict.AT_RISK:
+        risk = format_headline(failure)
+        both = [f"{headline} {risk}", f"{headline.replace(worst.object, name_in(worst.object))} {risk}"]
+        if worst.problem:
+            both.append(f"{risk} {as_sentence(worst.problem)}")
+        candidates = [*both, *candidates]
+    return first_that_fits(*candidates)
 
 
-def _fixes(checked: Checked, problems: Sequence[Finding]) -> list[Fix]:
-    """Suggest fixes for errors before warnings, and for a new rule before a repeated one."""
-    first_of_rule: dict[tuple[str, str], Finding] = {}
-    for finding in problems:
-        first_of_rule.setdefault((finding.severity, finding.rule), finding)
-    errors = [finding for finding in (*first_of_rule.values(), *problems) if finding.severity == ERROR]
-    fixes = top_fixes([*errors, *first_of_rule.values()])
-    cut, path = checked.best_cut, first_of_rule.get((ERROR, ESCALATION))
-    if cut is None or path is None:
-        return fixes
-    # One change often closes several escalation paths.
-    best = Fix(f"{cut.advice[:1].upper()}{cut.advice[1:]} (closes {counted(cut.workloads, 'path')}).")
-    path_fixes = top_fixes(finding for finding in errors if finding.rule == ESCALATION)
-    return list(dict.fromkeys(best if fix in path_fixes else fix for fix in fixes))
+def _fixes(checked: Checked, groups: Sequence[Group], failure: Finding | None) -> list[Fix]:
+    """Suggest one fix per row: a new rule before a repeated one, and the worst node *failure* before other warnings."""
+    problems = [group for group in groups if group[0].severity in (ERROR, WARNING)]
+    first_of_rule: dict[tuple[str, str], Group] = {}
+    for group in problems:
+        first_of_rule.setdefault((group[0].severity, group[0].rule), group)
+    errors = [group for group in (*first_of_rule.values(), *problems) if group[0].severity == ERROR]
+    failures = [group for group in problems if group[0] is failure]
+    fixes = (_group_fix(checked, group) for group in (*errors, *failures, *first_of_rule.values()))
+    return list(dict.fromkeys(fixes))[:MAX_FIXES]
+
+
+def _group_fix(checked: Checked, group: Group) -> Fix:
+    """Word the fix of the first finding, and name the objects that need a fix of the same kind."""
+    first, cut = group[0], checked.best_cut
+    if cut and (first.severity, first.rule) == (ERROR, ESCALATION):  # one change often closes several paths
+        return Fix(as_sentence(f"{cut.advice} (closes {counted(cut.workloads, 'path')})"))
+    names = {finding.remediation: name_in(finding.object) for finding in group if finding.object != first.object}
+    names.pop(first.remediation, None)
+    if not names:
+        return Fix(f"{first.remediation}.")
+    subjects = (listed(list(names.values()), 2), f"{len(names)} more")
+    texts = (f"{first.remediation}. Repeat for {subject}." for subject in subjects)
+    return Fix(first_that_fits(*texts, max_length=MAX_FIX_LENGTH))
 
 
 def _group_by_root_cause(findings: Sequence[Finding]) -> list[Group]:
@@ -139,19 +161,33 @@ def _format_hidden(hidden: Sequence[Group]) -> str:
     return f" Not shown: {listed(counts, 3)} (-v)." if counts else ""
 
 
-def _summary_grid(groups: Sequence[Group]) -> Grid:
+def _summary_grid(groups: Sequence[Group], *, is_snapshot: bool) -> Grid:
+    """Tabulate *groups*. Nobody edits a snapshot, so its locations are left to ``-v`` if they would cut a name."""
     leading = [group[0] for group in groups]
-    locations = [format_location(finding.file, finding.line) for finding in leading]
-    if any(len(location) > MAX_LOCATION_LENGTH for location in locations):
-        locations = [_short_location(finding) for finding in leading]
-    rule_width = max((len(finding.rule) for finding in leading), default=0)
-    width = DEFAULT_WIDTH - len("Level") - rule_width - max(map(len, ["Where", *locations])) - COLUMN_GAPS
-    rows = tuple(
-        row(LEVELS[group[0].severity], group[0].rule, _describe(group, width), Cell(location, "quiet"))
-        for group, location in zip(groups, locations, strict=True)
-    )
-    columns = tuple(Heading(title, stays=True) for title in ("Level", "Rule", "Finding", "Where"))
-    return Grid(name="findings", title="Findings", columns=columns, rows=rows)
+    paths = [format_location(finding.file, finding.line) for finding in leading]
+    if any(len(path) > MAX_LOCATION_LENGTH for path in paths):
+        paths = [format_location(PurePath(finding.file).name, finding.line) for finding in leading]
+    locations: list[str] | None = paths
+    if any(ELLIPSIS in text for text in _descriptions(groups, paths)):
+        locations = None if is_snapshot else [_short_location(finding) for finding in leading]
+    rows = [
+        row(LEVELS[finding.severity], finding.rule, text)
+        for finding, text in zip(leading, _descriptions(groups, locations), strict=True)
+    ]
+    titles = ["Level", "Rule", "Finding"]
+    if locations is not None:
+        titles.append("Where")
+        rows = [(*cells, Cell(location, "quiet")) for cells, location in zip(rows, locations, strict=True)]
+    columns = tuple(Heading(title, stays=True) for title in titles)
+    return Grid(name="findings", title="Findings", columns=columns, rows=tuple(rows))
+
+
+def _descriptions(groups: Sequence[Group], locations: Sequence[str] | None) -> list[str]:
+    """Describe each group in the width that the other columns leave."""
+    widths = [len("Level"), max((len(group[0].rule) for group in groups), default=0)]
+    if locations is not None:
+        widths.append(max(map(len, ["Where", *locations])))
+    return [_describe(group, DEFAULT_WIDTH - sum(widths) - COLUMN_GAP * len(widths)) for group in groups]
 
 
 def _short_location(finding: Finding) -> str:

@@ -33,6 +33,7 @@ from gxsim.report.ci.findings import (
     top_fixes,
 )
 from gxsim.report.common.caveats import notes_grid
+from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.footer import footer_document
 from gxsim.report.common.view import Answer, Fix
@@ -62,7 +63,7 @@ def diff_answer(review: Review, namespace: str = "", *, is_complete: bool = Fals
         status="UNSAFE" if is_unsafe else "",
         headline=_headline(scoped, namespace),
         table=_changes_grid(scoped, is_complete=is_complete),
-        facts=[fact for fact in (_plan(scoped), _rollout(scoped), _side_effects(scoped)) if fact],
+        facts=[fact for fact in (_plan(scoped), _rollout(scoped), _side_effects(scoped), *_cost(scoped)) if fact],
         fixes=_fixes(scoped.all_findings),
         caveats=list(_caveats(review, scoped, drift)),
         details=lambda: _detail_grids(scoped, drift, is_complete=is_complete),
@@ -191,6 +192,11 @@ def _side_effects(review: Review) -> str:
     if review.gain:
         sentences.append(f"{review.gain}.")
     return " ".join(sentences)
+
+
+def _cost(review: Review) -> list[str]:
+    """State how the cost of the nodes changes, unless a finding does."""
+    return [] if "cost" in review.findings.columns["rule"] else cost_lines(review.cost, unknown=False)
 
 
 def _caveats(review: Review, scoped: Review, drift: dict[str, list[str]]) -> Iterator[str]:

@@ -1,7 +1,9 @@
 """Report a drain of some nodes, or an upgrade of all."""
 
+import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
@@ -15,8 +17,8 @@ from gxsim.report.common.advice import MAX_FIX_LENGTH, advice_caveats, advice_fi
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.view import Answer, Fix
 from gxsim.report.failures.drain import detail_grids
-from gxsim.report.failures.drain_outages import Impact, Kind, Plan, find_impacts, impacts_grid, time_range
-from gxsim.report.text.formatting import counted, duration, listed, plural
+from gxsim.report.failures.drain_outages import Impact, Kind, Plan, find_impacts, impacts_grid, outage_end, time_range
+from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural
 from gxsim.report.text.wrapping import commands_in
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.upgrade import NO_API, NOT_BACK
@@ -32,6 +34,7 @@ def drain_answer(
 ) -> Answer:
     """Report a drain. *command* is repeated to try each fix. Without *with_fixes*, no fixes are simulated."""
     impacts = find_impacts(plan, namespace)
+    verdict = _verdict(plan, impacts, namespace)
     names = plan.nodes.columns["node"]
     subjects = [f"Draining {listed(names)}"] if len(names) <= 2 else []
     if len(names) == 1:
@@ -47,7 +50,7 @@ def drain_answer(
         with_fixes=with_fixes,
         headline=first_that_fits(*(f"{subject} {outcome}." for subject in subjects)),
         facts=list(_drain_facts(plan, impacts)),
-        document=lambda: tables_document("DrainResult", plan.tables.values(), verdict=str(plan.verdict), **fields),
+        document=lambda: tables_document("DrainResult", plan.tables.values(), verdict=str(verdict), **fields),
         about=ABOUT_OUTAGES,
     )
 
@@ -57,6 +60,7 @@ def upgrade_answer(
 ) -> Answer:
     """Report an upgrade of all nodes. The options are those of ``drain_answer``."""
     impacts = find_impacts(plan, namespace)
+    verdict = _verdict(plan, impacts, namespace)
     headline = f"The upgrade {_outcome(plan, impacts, namespace)}."
     if set(plan.nodes.columns["outcome"]) == {NOT_READY}:
         headline = "No node is Ready, so none can be upgraded."
@@ -71,7 +75,7 @@ def upgrade_answer(
         with_fixes=with_fixes,
         headline=headline,
         facts=course if plan.keeps_quorum is False else [*course, quorum],
-        document=lambda: tables_document("UpgradeResult", plan.tables.values(), verdict=str(plan.verdict), **fields),
+        document=lambda: tables_document("UpgradeResult", plan.tables.values(), verdict=str(verdict), **fields),
         about=(*ABOUT_OUTAGES, ABOUT_SERVERS),
     )
 
@@ -80,18 +84,14 @@ def _answer(
     plan: Plan, impacts: Sequence[Impact], namespace: str, *, command: Sequence[str], with_fixes: bool, **fields: Any
 ) -> Answer:
     advice = plan.advice if with_fixes else {}
-    course = derive_verdict(is_blocked=plan.done_runs < plan.runs, has_warnings=plan.slowest_duration_s is None)
-    verdicts = [course, *(impact.verdict for impact in impacts)]
     down = [impact.name for impact in impacts if impact.verdict is Verdict.PERMANENT_OUTAGE]
     endpoints = {pod for service in down for pod in plan.affected_pods.endpoints.get(service, ())}
     # The row of a Service that stays down already names the cause of its Pending pods.
     shown = [impact for impact in impacts if not (impact.verdict is Verdict.DEGRADED and impact.pod in endpoints)]
-    urgent = [impact for impact in impacts if impact.verdict >= Verdict.BLOCKED]
-    others = [impact for impact in impacts if impact.verdict < Verdict.BLOCKED]
     return Answer(
-        verdict=max(verdicts if namespace else [plan.verdict, *verdicts]),
+        verdict=_verdict(plan, impacts, namespace),
         table=impacts_grid(shown),
-        fixes=[*_remedies(urgent), *_quorum_fixes(plan), *advice_fixes(advice, command), *_remedies(others)],
+        fixes=_fixes(plan, impacts, advice_fixes(advice, command)),
         caveats=[*_caveats(plan), *advice_caveats(advice)],
         details=lambda: [*detail_grids(plan), *advice_grids(advice)],
         beginning=plan.beginning,
@@ -99,6 +99,28 @@ def _answer(
         whole_tables=("impacts", "obstacles", "upgrade_quorums"),
         **fields,
     )
+
+
+def _verdict(plan: Plan, impacts: Sequence[Impact], namespace: str) -> Verdict:
+    """Return the verdict of every output format. It also covers request paths and the slowest pod timings."""
+    course = derive_verdict(is_blocked=plan.done_runs < plan.runs, has_warnings=plan.slowest_duration_s is None)
+    verdicts = [course, *(impact.verdict for impact in impacts)]
+    return max(verdicts if namespace else [plan.verdict, *verdicts])
+
+
+def _fixes(plan: Plan, impacts: Sequence[Impact], simulated: Sequence[Fix]) -> list[Fix]:
+    """Order the fixes. The best fix for a permanent outage precedes those that let a blocked drain go ahead."""
+    until_repair = approximate_duration(math.inf)
+    simulated = [replace(fix, text=fix.text.replace(until_repair, outage_end(plan))) for fix in simulated]
+    safeguards = int(any(impact.verdict is Verdict.PERMANENT_OUTAGE for impact in impacts))
+    return [
+        *_remedies(impact for impact in impacts if impact.verdict is Verdict.DATA_LOSS),
+        *simulated[:safeguards],
+        *_remedies(impact for impact in impacts if impact.verdict is Verdict.BLOCKED),
+        *_quorum_fixes(plan),
+        *simulated[safeguards:],
+        *_remedies(impact for impact in impacts if impact.verdict < Verdict.BLOCKED),
+    ]
 
 
 def _outcome(plan: Plan, impacts: Sequence[Impact], namespace: str) -> str:
@@ -145,7 +167,7 @@ def _worst_harm(impacts: Sequence[Impact], where: str) -> str:
     if traffic := names(Kind.TRAFFIC, *outages):
         return f"takes down {join_names(traffic, 32)}"
     if workloads := names(Kind.POD, Verdict.DEGRADED):
-        return f"leaves {counted(len(workloads), 'workload')} short of pods"
+        return f"leaves {counted(len(workloads), 'workload')} with fewer ready pods"
     if services := names(Kind.SERVICE, Verdict.AT_RISK, Verdict.UNKNOWN):
         return f"may take down {counted(len(services), 'Service')}{where}"
     if groups := [*names(Kind.CONTROL_PLANE, Verdict.AT_RISK), *names(Kind.QUORUM, Verdict.AT_RISK)]:
@@ -167,8 +189,13 @@ def _drain_facts(plan: DrainPlan, impacts: Sequence[Impact]) -> Iterator[str]:
             yield f"Blocked: {join_nodes(blocked, 88)}."
     if plan.helped_s is not None:
         yield f"Once unblocked, the drain takes {time_range([plan.fastest_helped_s, plan.slowest_helped_s])}."
+    elif plan.fastest_duration_s is not None and not len(plan.pods):
+        yield "There are no pods to evict."
     elif plan.fastest_duration_s is not None:
         yield f"It evicts {counted(len(plan.pods), 'pod')} in {_total_time(plan)}."
+    if plan.only_control_plane_node:
+        node = join_nodes([plan.only_control_plane_node], 32)
+        yield f"{node} is the only control-plane node; rebooting it stops the API server."
     is_safe = plan.done_runs == plan.runs and not any(impact.verdict > Verdict.WARNING for impact in impacts)
     if is_safe and not plan.verdict.is_error and len(names) == 1:
         yield f"Run: {plan.commands[0]}"

@@ -149,8 +149,12 @@ def _limit_phrase(capacity: Capacity) -> str:
     return f", limited by {capacity.limit.rstrip('.')}" if capacity.limit else ""
 
 
+def _fit_phrase(capacity: Capacity) -> str:
+    return f"{capacity} {'fits' if capacity.count < 2 else 'fit'}"
+
+
 def _summary(fits: Fits) -> str:
-    now = f"{fits.now} {'fits' if fits.now.count < 2 else 'fit'}"
+    now = _fit_phrase(fits.now)
     return now if fits.n_minus_1 is None else f"{now}; {fits.n_minus_1} with one node down"
 
 
@@ -158,10 +162,10 @@ def _facts(result: Headroom, fits: Fits, namespace: str) -> Iterator[str]:
     if _is_full(result, fits):
         yield f"{_count_phrase(result, fits.now)}; {fits.n_minus_1} with one node down."
     if fits.pending and (_is_full(result, fits) or not fits.now.count):
-        yield f"A node failure leaves up to {counted(fits.pending, 'pod')} Pending."
+        yield f"The worst node failure leaves {counted(fits.pending, 'pod')} Pending."
     if failure := fits.fatal_failure:
         cause = "the control plane" if failure["losses_of_control_plane"] else "an admission webhook"
-        others = f" With any other node down: {fits.n_minus_1}." if fits.n_minus_1 else ""
+        others = f" With another node down, {_fit_phrase(fits.n_minus_1)}." if fits.n_minus_1 else ""
         yield f"Losing {join_nodes([failure['worst_loss']], 28)} takes down {cause}.{others}"
     if fits.now.is_lower_bound:
         yield "The search stopped at its limit. Raise --max-limit to count further."
@@ -181,7 +185,7 @@ def _other_measures(result: Headroom, fits: Fits) -> Iterator[str]:
     if preempting and result.p95 is None and _summary(preempting) != _summary(fits):
         yield f"By preempting lower-priority pods, {_summary(preempting)}."
     if (at_p95 := _fits(result, P95)) and at_p95.pending:
-        yield f"With requests at p95, up to {counted(at_p95.pending, 'pod')} would be Pending with one node down."
+        yield f"With requests at p95, the worst node failure would leave {counted(at_p95.pending, 'pod')} Pending."
 
 
 def _capped_hpas(result: Headroom, namespace: str) -> list[str]:
@@ -241,14 +245,18 @@ def _usage_fix(result: Headroom) -> Fix:
 def _request_fixes(result: Headroom, namespace: str) -> Iterator[Fix]:
     workloads = [row for row in result.requests.rows() if is_in_namespace(row["workload"], namespace)]
     for advice, relation in ((RAISE, "above"), (LOWER, "far below")):
-        if names := [row["workload"] for row in workloads if advice in (row["cpu_advice"], row["memory_advice"])]:
-            yield Fix(f"{advice.capitalize()} the requests of {join_names(names, 44)} (usage is {relation} them).")
+        for resource in ("cpu", "memory"):
+            if names := [row["workload"] for row in workloads if row[f"{resource}_advice"] == advice]:
+                requests = f"{resource_label(resource)} requests of {join_names(names, 40)}"
+                yield Fix(f"{advice.capitalize()} the {requests} (usage is {relation} them).")
 
 
 def _caveats(result: Headroom) -> Iterator[str]:
     usage = result.usage
     if usage.is_unknown and result.pods_without_requests:
-        yield f"{result.pods_without_requests} of {usage.pods} pods have no requests, so actual usage may be higher."
+        count = result.pods_without_requests
+        pods = f"{count} of {counted(usage.pods, 'pod')} {plural(count, 'has', 'have')}"
+        yield f"{pods} no requests, so actual usage may be higher."
     if result.p95 is not None and not usage.is_unknown:
         if usage.is_partial:
             yield f"Usage is known for {usage.known} of {usage.pods} pods; the others count by requests."

@@ -166,7 +166,7 @@ def _limit_fact(result: Sizing, state: ClusterState) -> str:
     fullest = f"Fullest resource: {resource_label(state.resources[int(shares.argmax())])} ({shares.max():.0%})."
     if limit is None:
         return fullest
-    workload = f" of {join_names([limit.workload], 36)}" if limit.kind == RULE else ""
+    workload = f" for {join_names([limit.workload], 36)}" if limit.kind == RULE else ""
     return f"Limited by {limit_label(limit)}{workload}. {fullest}"
 
 
@@ -189,7 +189,9 @@ def _removal_facts(result: Sizing) -> Iterator[str]:
         if result.shortage and (pinned := result.shortage.pinned):
             yield f"{counted(pinned, 'more pod')} can only run on that node; more nodes do not help."
         return
-    yield f"{'The remaining' if result.rows_of(REMOVED) else 'These'} nodes have capacity for {_failures(result)}."
+    nodes = "The remaining nodes" if result.rows_of(REMOVED) else "These nodes"
+    scope = " (movable pods only)" if result.waiting_pods else ""
+    yield f"{nodes} have capacity for {_failures(result)}{scope}."
     if result.is_proven:
         return
     if result.refusal:

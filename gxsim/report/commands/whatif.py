@@ -11,8 +11,9 @@ from gxsim.analysis.review.diff import Review
 from gxsim.analysis.review.findings import ERROR, FINDINGS, NO_ENDPOINT, NOT_READY
 from gxsim.analysis.whatif.whatif import WhatIf
 from gxsim.model.base.notes import UNKNOWN
-from gxsim.model.k8s.names import name_in
-from gxsim.report.capacity.names import first_that_fits, join_names
+from gxsim.model.k8s.fit_error import Constraint
+from gxsim.model.k8s.names import name_in, namespace_in
+from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
 from gxsim.report.capacity.whatif import (
     effects_grid,
@@ -26,12 +27,15 @@ from gxsim.report.capacity.whatif import (
 from gxsim.report.ci.findings import LEVELS, count_severities, findings_grid, format_headline, top_fixes
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.scheduler_reasons import short_refusal
+from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
 from gxsim.report.common.view import Answer, Fix
+from gxsim.report.terminal import DEFAULT_WIDTH
 from gxsim.report.text.formatting import approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.simulation.dependencies.build import DNS_SERVICES
 
 MAX_SIMILAR_FINDINGS = 2
+COLUMN_GAPS = 4
 
 
 def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
@@ -93,9 +97,9 @@ def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
     """Yield what applying the change breaks, worst first."""
     if difference.loses_control_plane:
         yield "takes down the control plane"
-    outages = difference.interrupted_services.columns["for_good"]
-    if permanent := sum(outages):
-        yield f"takes down {counted(permanent, 'Service')} permanently"
+    permanent = [outage["service"] for outage in difference.interrupted_services.rows() if outage["for_good"]]
+    if permanent:
+        yield f"takes down {_services_phrase(permanent)} permanently"
     elif interrupted := len(
         {*difference.interrupted_services.columns["service"], *difference.drain_gaps.columns["service"]}
     ):
@@ -112,17 +116,28 @@ def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
         yield f"keeps {counted(more_waiting, 'pod')} from starting"
 
 
+def _services_phrase(services: Sequence[str]) -> str:
+    """Name a single Service, or count several."""
+    if len(services) == 1 and services[0] in DNS_SERVICES:
+        return "cluster DNS"
+    return join_names(services, 40) if len(services) == 1 else counted(len(services), "Service")
+
+
 def _summary_grid(review: Review) -> Grid:
     """Tabulate the findings, worst first. Many of the same rule and effect share the row of the worst."""
     groups = defaultdict(list)
     for finding in review.all_findings:
-        groups[finding.severity, finding.rule, finding.verdict].append(finding.summary)
+        groups[finding.severity, finding.rule, finding.verdict].append(finding)
+    width = DEFAULT_WIDTH - len("Level") - max((len(rule) for _, rule, _ in groups), default=0) - COLUMN_GAPS
     rows = []
-    for (severity, rule, _), summaries in groups.items():
-        if len(summaries) > MAX_SIMILAR_FINDINGS:
-            rows.append(row(LEVELS[severity], rule, f"{summaries[0]} (+{len(summaries) - 1} more)"))
-        else:
-            rows += [row(LEVELS[severity], rule, summary) for summary in summaries]
+    for (severity, rule, _), findings in groups.items():
+        others = f" (+{len(findings) - 1} more)" if len(findings) > MAX_SIMILAR_FINDINGS else ""
+        for finding in findings[:1] if others else findings:
+            brief = finding.summary.replace(
+                f"{namespace_in(finding.object)}/{name_in(finding.object)}", name_in(finding.object)
+            )
+            text = first_that_fits(finding.summary + others, brief + others, max_length=width)
+            rows.append(row(LEVELS[severity], rule, text))
     columns = (Heading("Level"), Heading("Rule"), Heading("Finding"))
     return Grid(name=FINDINGS.name, title="Findings", columns=columns, rows=tuple(rows))
 
@@ -154,7 +169,7 @@ def _capacity_facts(result: WhatIf, review: Review) -> Iterator[str]:
     before, after = ([now[step], n_minus_1[step]] for step in (result.names[0], result.names[-1]))
     if before != after and None not in (*before, *after) and "headroom" not in rules:
         yield (
-            f"Headroom: {before[0]:.0f} → {after[0]:.0f} median pods; "
+            f"Headroom: {before[0]:.0f} → {after[0]:.0f} more pods of median size; "
             f"{before[1]:.0f} → {after[1]:.0f} with one node down."
         )
 
@@ -166,15 +181,26 @@ def _fixes(review: Review, difference: Difference) -> Iterator[Fix]:
     has_outages = len(difference.drain_gaps) or len(difference.interrupted_services)
     covered_rules: tuple[str, ...] = ()
     if removed and (obstructed or has_outages) and not difference.loses_control_plane:
-        covered_rules = ("drain", NO_ENDPOINT, NOT_READY)
-        yield Fix(f"Run gxsim drain {(obstructed or removed)[0]} for the fixes to make first.")
+        covered_rules = ("drain", NO_ENDPOINT, NOT_READY, "node-loss", "zone-loss")
+        if _lacks_resources(difference):
+            yield Fix(f"Add a node first (try --add-node like={removed[0]}).")
+        yield Fix(f"Make {join_nodes(obstructed or removed, 40)} safe to drain; gxsim drain lists the fixes.")
     elif difference.newly_pending:
         covered_rules = (NOT_READY,)
         yield Fix("Add a node that the Pending pods fit (try --add-node), or relax their requirements.")
     errors = [
         finding for finding in review.all_findings if finding.severity == ERROR and finding.rule not in covered_rules
     ]
-    yield from top_fixes(sorted(errors, key=lambda finding: finding.rule != "replicas"))
+    scaled_down = [finding for finding in errors if finding.rule == "replicas"]
+    workloads = {workload for finding in scaled_down for workload in finding.workloads}
+    others = (finding for finding in errors if finding.rule != NO_ENDPOINT or workloads.isdisjoint(finding.workloads))
+    yield from top_fixes([*scaled_down, *others])
+
+
+def _lacks_resources(difference: Difference) -> bool:
+    """Return True if a pod stays Pending because the nodes that it may use are too full."""
+    errors = (filter_error(rollout["why"]) for rollout in difference.unready_rollouts.typed_rows())
+    return any(Constraint.RESOURCE in error.constraints for error in errors if error)
 
 
 def _next_command(review: Review, difference: Difference) -> Sequence[str]:

@@ -3,7 +3,7 @@
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import Any
 
@@ -24,7 +24,7 @@ from gxsim.analysis.drain.evictions import LONGER, NEVER, NEW_NODE, UNCORDON
 from gxsim.analysis.drain.outages import API_SERVER, is_ever_away
 from gxsim.analysis.drain.upgrade import LOST_VOLUME, UpgradePlan
 from gxsim.model.base.table import Table
-from gxsim.model.k8s.names import is_in_namespace
+from gxsim.model.k8s.names import is_in_namespace, name_in
 from gxsim.report.capacity.names import join_names, shared_namespace, title_with_namespace
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
 from gxsim.report.common.view import verdict_tone
@@ -101,6 +101,7 @@ class Impact:
     dependency: str = ""
     pod: str = ""
     remedy: str = ""
+    is_path: bool = False
 
 
 def service_outages(plan: Plan) -> Table:
@@ -146,7 +147,7 @@ def _outage(outage: Row, kind: Kind, name: str, *, effect: str, cause: str, unti
     return Impact(verdict, kind, name, effect, cause, downtimes_s, dependency)
 
 
-def _until(plan: Plan, service: str = "") -> str:
+def outage_end(plan: Plan, service: str = "") -> str:
     """Say how long an outage lasts that has not ended with the simulation."""
     if isinstance(plan, UpgradePlan):
         return "until repair"
@@ -163,7 +164,7 @@ def _until(plan: Plan, service: str = "") -> str:
 
 def _quorum_impacts(plan: Plan) -> Iterator[Impact]:
     for group in filter(is_ever_away, plan.quorums.rows()):
-        name, until = group["group"], _until(plan)
+        name, until = group["group"], outage_end(plan)
         if name == API_SERVER:
             yield _outage(group, Kind.CONTROL_PLANE, name, effect="down", cause="no control plane", until=until)
         elif group["never_had_majority"]:
@@ -184,10 +185,11 @@ def _traffic_impacts(plan: Plan) -> Iterator[Impact]:
         name = "cluster DNS" if entry["kind"] == DNS.kind else f"{entry['kind'].lower()} {entry['object']}"
         dependency = entry["needs"] or entry["first_cause"]
         if entry["to_s"] is not None:
-            yield Impact(Verdict.OUTAGE, Kind.TRAFFIC, name, "down", "", (entry["failing_s"],), dependency)
+            impact = Impact(Verdict.OUTAGE, Kind.TRAFFIC, name, "down", "", (entry["failing_s"],), dependency)
         else:
-            until = UNTIL[LONGER] if (entry["kind"], entry["object"]) in denied else _until(plan)
-            yield Impact(Verdict.PERMANENT_OUTAGE, Kind.TRAFFIC, name, f"down {until}", "", (), dependency)
+            until = UNTIL[LONGER] if (entry["kind"], entry["object"]) in denied else outage_end(plan)
+            impact = Impact(Verdict.PERMANENT_OUTAGE, Kind.TRAFFIC, name, f"down {until}", "", (), dependency)
+        yield replace(impact, is_path=entry["kind"] == PATH)
 
 
 def _service_impacts(plan: Plan, outages: Sequence[Row]) -> Iterator[Impact]:
@@ -195,7 +197,7 @@ def _service_impacts(plan: Plan, outages: Sequence[Row]) -> Iterator[Impact]:
     for outage in outages:
         name, dependency = outage["service"], outage["needs"]
         cause = "" if dependency else _endpoint_cause(plan.affected_pods.endpoints.get(name, ()), obstacles)
-        effect, until = "down" if outage["state"] == STATES[FAILS] else "at risk", _until(plan, name)
+        effect, until = "down" if outage["state"] == STATES[FAILS] else "at risk", outage_end(plan, name)
         yield _outage(outage, Kind.SERVICE, name, effect=effect, cause=cause, until=until, dependency=dependency)
         if outage["may_fail_s"] is None and outage["fastest_away_s"] is not None:
             yield Impact(Verdict.UNKNOWN, Kind.SERVICE, name, f"at risk {until}", "a likely dependency stays down")
@@ -269,13 +271,27 @@ def impacts_grid(impacts: Sequence[Impact]) -> Grid:
             effect = f"{effect} {time_range(downtimes_s)}"
         if not cause:
             cause = f"depends on {join_names([_last_name(impact.dependency) for impact in group], 23)}"
-        entries.append(([impact.name for impact in group], Cell(effect, verdict_tone(verdict)), cause))
+        entries.append((_affected_names(group), Cell(effect, verdict_tone(verdict)), cause))
     effect_width = max((len(effect.text) for _, effect, _ in entries), default=0)
     cause_width = max((len(cause) for _, _, cause in entries), default=0)
     name_width = max(MIN_NAME_WIDTH, TABLE_TEXT_WIDTH - effect_width - cause_width)
-    rows = [row(join_names(names, name_width, namespace), effect, cause) for names, effect, cause in entries]
+    rows = [row(_join_whole_names(names, name_width, namespace), effect, cause) for names, effect, cause in entries]
     columns = (Heading(title_with_namespace("Affected", namespace)), Heading("Impact"), Heading("Cause"))
     return Grid(name="impacts", title="Impact", columns=columns, rows=tuple(rows))
+
+
+def _affected_names(impacts: Sequence[Impact]) -> list[str]:
+    """Name the subjects of *impacts*. Several request paths are only counted."""
+    paths = sum(impact.is_path for impact in impacts)
+    if paths < 2:
+        return [impact.name for impact in impacts]
+    return [f"{paths} request paths", *(impact.name for impact in impacts if not impact.is_path)]
+
+
+def _join_whole_names(names: Sequence[str], width: int, namespace: str) -> str:
+    """List *names*, starting with the shortest if the first would be cut."""
+    text = join_names(names, width, namespace)
+    return text if name_in(names[0]) in text else join_names(sorted(names, key=len), width, namespace)
 
 
 def _last_name(dependency: str) -> str:

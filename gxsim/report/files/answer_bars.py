@@ -62,7 +62,7 @@ def _fit_rows(fit: Mapping[str, Any], situation: str, measures: list[str]) -> It
             yield Row(label, (), UNKNOWN)
     elif capacity is None or fit["counting"] == measures[-1]:
         cause = "the control plane" if fit["losses_of_control_plane"] else "a webhook"
-        yield Row("" if capacity else label, (), f"none without {_short(fit['worst_loss'])}: {cause} is down")
+        yield Row("" if capacity else label, (), f"0 if {_short(fit['worst_loss'])} fails: {cause} is down")
 
 
 def _capacity_text(capacity: Capacity, fit: Mapping[str, Any]) -> str:

@@ -5,7 +5,9 @@ import json
 import pytest
 from typer.testing import CliRunner
 
+from gxsim.analysis.review.findings import Finding, findings_table
 from gxsim.cli import app
+from gxsim.report.ci.finding_files import with_repository_paths
 from tests.support.builders import deployment, node, pdb, write_list
 
 
@@ -24,3 +26,12 @@ def test_paths_start_at_the_repository_root(tmp_path, monkeypatch, command, cwd,
     locations = (result["locations"][0]["physicalLocation"] for result in sarif["runs"][0]["results"])
     assert {location["artifactLocation"]["uri"] for location in locations} == {"deploy/new.json"}
     assert {issue["location"]["path"] for issue in quality} == {"deploy/new.json"}
+
+
+@pytest.mark.parametrize("name", ["<stdin>", "<live>"])
+def test_input_that_is_no_file_keeps_its_name(tmp_path, monkeypatch, name):
+    (tmp_path / ".git").mkdir()
+    (tmp_path / "deploy").mkdir()
+    monkeypatch.chdir(tmp_path / "deploy")
+    findings = findings_table([Finding.on(("Node", "", "a"), "node-loss", "warning", "fails", file=name)])
+    assert list(with_repository_paths(findings, {}).columns["file"]) == [name]

@@ -72,3 +72,24 @@ def test_fits_the_screen(name):
     checked = gxsim.check(name if name == "gx" else path)
     assert_fits_screen(screen(checked))
     assert grid_rows(render(checked).table)[0]["Rule"] == checked.all_findings[0].rule
+
+
+def test_a_node_failure_is_named_beside_a_latent_error(check):
+    guarded = [
+        obj
+        for name in ("a", "b", "c")
+        for obj in (*running(deployment(f"shop/{name}"), "bc"), pdb(f"shop/{name}", minAvailable=2))
+    ]
+    answer = render(check(*snapshot(*NODES, *guarded, *running(deployment("shop/web"), "aa"), service("shop/web"))))
+    assert answer.headline == "A PDB blocks the eviction of shop/a. Losing a takes down 1 Service."
+    for_pdbs, for_node = answer.fixes[:2]
+    assert for_pdbs.text.endswith("Repeat for b and c.")
+    assert "web" in for_node.text
+
+
+def test_the_locations_of_a_snapshot_give_way_to_names(check):
+    name = "shop/" + "long-" * 9 + "web"
+    (row,) = grid_rows(
+        render(check(*snapshot(*NODES, *running(deployment(name), "ab"), pdb(name, minAvailable=2)))).table
+    )
+    assert ("Where" in row, row["Finding"].partition(":")[0]) == (False, name)

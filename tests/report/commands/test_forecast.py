@@ -9,6 +9,7 @@ from gxsim.analysis.forecast.forecast import StorageForecast
 from gxsim.report.render import render
 from tests.support.answers import assert_transcript, grid_rows, screen
 from tests.support.cases.capacity import FOUR, constrained_deployment, write_apps
+from tests.support.paths import TESTS
 
 CLUSTER = """
 apiVersion: v1
@@ -78,3 +79,8 @@ def test_without_a_disk_size_the_verdict_is_unknown(tmp_path: Path) -> None:
 def test_replica_growth(request, tmp_path: Path) -> None:
     case = gxsim.load(write_apps(tmp_path, constrained_deployment("web", 4, 1)), f"{FOUR},count=3")
     assert_transcript(request, "forecast-growth", screen(gxsim.forecast(case, growth="10%/month")))
+
+
+def test_the_suggested_growth_is_a_whole_percentage():
+    forecast = gxsim.forecast(TESTS.parent / "docs/example/shop.yaml", growth="10%/month")
+    assert render(forecast).next_command[:3] == ("size", "--growth", "186%")

@@ -13,6 +13,7 @@ from tests.support.cases.capacity import (
     write_apps,
 )
 from tests.support.cases.real_clusters import REAL_CLUSTERS, load_real_cluster
+from tests.support.paths import TESTS
 
 
 def cluster(folder, replicas, *objects, nodes=3):
@@ -61,3 +62,15 @@ def test_replicas_of_a_workload(request, tmp_path):
 @pytest.mark.parametrize("name", REAL_CLUSTERS)
 def test_default_output_fits_one_screen(name):
     assert_fits_screen(screen(gxsim.headroom(load_real_cluster(name))))
+
+
+def test_pending_pods_do_not_count_as_lacking_requests(tmp_path):
+    stuck = builders.deployment("idle", 1, pod_spec={"nodeSelector": {"pool": "none"}})
+    assert gxsim.headroom(cluster(tmp_path, 2, stuck)).pods_without_requests == 0
+
+
+def test_advice_on_requests_names_the_resource(tmp_path):
+    usage = tmp_path / "usage.csv"
+    usage.write_text("namespace,workload,cpu,memory\nshop,cart,50m,1500Mi\n")
+    fixes = render(gxsim.headroom([TESTS.parent / "docs/example/shop.yaml", usage], usage=True)).fixes
+    assert [fix.text.partition(" requests")[0] for fix in fixes] == ["Raise the memory", "Lower the CPU"]

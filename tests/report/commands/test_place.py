@@ -1,7 +1,10 @@
 """The report of place."""
 
+from typer.testing import CliRunner
+
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.cli import app
 from gxsim.report.render import render
 from tests.support import builders
 from tests.support.answers import assert_transcript, grid_rows, screen
@@ -31,3 +34,12 @@ def test_rejected_pods_come_before_placed_ones(tmp_path):
 def test_the_verdict_follows_the_namespace(tmp_path):
     placed = gxsim.place(cluster(tmp_path, 6, builders.deployment("shop/idle", 1), nodes=1))
     assert [render(placed, namespace=name).verdict for name in ("default", "shop")] == [Verdict.DEGRADED, Verdict.OK]
+
+
+def test_the_next_command_accepts_the_change_flags(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    builders.write_yaml(tmp_path / "a.yaml", [builders.node("a"), constrained_deployment("web", 1, 1)])
+    lines = CliRunner().invoke(app, ["place", "-f", "a.yaml", "--scale", "web=20"]).stdout.splitlines()
+    (command,) = (line.split()[2:] for line in lines if line.startswith("Next:"))
+    explained = CliRunner().invoke(app, command, catch_exceptions=False)
+    assert (command[0], explained.exit_code) == ("explain", 1)

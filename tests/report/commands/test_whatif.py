@@ -38,7 +38,7 @@ def test_verdict(tmp_path, change, verdict, status):
 def test_a_blocked_drain_is_unsafe(tmp_path):
     answer = render(gxsim.whatif(cluster(tmp_path, 2, builders.pdb("web", maxUnavailable=0)), remove_node="node-0"))
     assert (answer.verdict, grid_rows(answer.table)[0]["Rule"]) == (Verdict.BLOCKED, "drain")
-    assert "gxsim drain node-0" in answer.fixes[0].text
+    assert "node-0 safe to drain" in answer.fixes[0].text
 
 
 def test_safe_change(request, tmp_path):
@@ -55,3 +55,19 @@ def test_default_output_fits_one_screen(name):
     case = load_real_cluster(name)
     change = {"remove_node": busiest_node(case)} if len(case.cluster.nodes) > 1 else {"grow": "50%"}
     assert_fits_screen(screen(gxsim.whatif(case, **change)))
+
+
+def test_removing_needed_capacity_asks_for_a_node(tmp_path):
+    answer = render(gxsim.whatif(cluster(tmp_path, 11), remove_node="node-0"))
+    assert "--add-node" in answer.fixes[0].text
+
+
+def test_a_custom_workload_is_named_by_its_kind(tmp_path):
+    custom = {
+        "apiVersion": "apps.openshift.io/v1",
+        "kind": "DeploymentConfig",
+        "metadata": {"name": "orders"},
+        "spec": {"replicas": 1},
+    }
+    with pytest.raises(gxsim.ScenarioError, match="'orders' is a DeploymentConfig"):
+        gxsim.whatif(cluster(tmp_path, 2, custom), scale="orders=3")
