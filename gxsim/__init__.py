@@ -1,14 +1,14 @@
-"""Simulates a Kubernetes cluster: placement, failure and recovery, from manifests or from what kubectl exports.
+"""Simulate placement, failure and recovery in a Kubernetes cluster, from manifests or a snapshot.
 
-``gxsim.cluster("cluster.json")`` is a cluster as one object, with tables, changes, and the commands as its methods.
+Each command of ``gxsim --help`` is a function of the same name, such as ``gxsim.lose("cluster.json", "worker-2")``.
+The first argument is one or more paths, the name of a bundled scenario, or a ``Case`` from ``load``. Invalid input
+raises ``ScenarioError``.
 
-Every command of ``gxsim --help`` is a function of the same name: ``gxsim.lose("cluster.json", "worker-2")``. Its first
-argument is files of any kind, the name of a bundled scenario, or the Case that ``load`` makes of them. Its answer has
-``tables``, ``table(name)`` is one of them as a DataFrame, and ``notes`` say what of the input was assumed or left out.
+Printing a result shows the command's report. ``result.table(name)`` returns one of its ``tables`` as a DataFrame, and
+``result.notes`` lists what was assumed or left out. ``run`` and ``simulate`` return a ``Result``, which ``figure``
+plots, ``write`` saves as a report and ``write_openmetrics`` exports for Prometheus.
 
-``run``, and ``simulate`` without its advice, return a ``Result``: ``figure`` draws it, ``write`` makes a page and files
-of it, ``write_openmetrics`` the series that Prometheus would have of it. ``allocation`` says which namespace takes what
-of each node. ``ScenarioError`` says what is wrong with the input.
+For notebooks, ``gxsim.cluster("cluster.json")`` returns an editable cluster with the commands as its methods.
 """
 
 from __future__ import annotations
@@ -161,7 +161,7 @@ _MODULES = {
 
 
 def __getattr__(name: str) -> Any:
-    """A public name, imported when it is first asked for: ``import gxsim`` alone costs nothing."""
+    """Import a public name on first use, so that ``import gxsim`` stays fast."""
     if name not in _MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     with collector_paused():

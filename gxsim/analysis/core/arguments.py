@@ -1,4 +1,7 @@
-"""Reads what users write for arguments of public functions."""
+"""Parse and validate the arguments of public functions.
+
+Errors name the Python argument. Only ``cli`` knows the corresponding option.
+"""
 
 import math
 import re
@@ -37,7 +40,7 @@ R = TypeVar("R")
 
 
 def takes_case(function: Callable[P, R]) -> Callable[P, R]:
-    """*function*, which also takes its first argument as ``case=…``: that was released under another name."""
+    """Let the decorated function also take its first argument as ``case=``, for backward compatibility."""
 
     @wraps(function)
     def with_case(*args: P.args, **kwargs: P.kwargs) -> R:
@@ -49,26 +52,26 @@ def takes_case(function: Callable[P, R]) -> Callable[P, R]:
 
 
 def seconds(argument: str, value: float | str) -> float:
-    """The duration *value*, a number of seconds or a text such as ``6h``.
+    """Convert a duration, given in seconds or as text such as ``6h``, to seconds.
 
-    Raises ScenarioError about *argument*, also where it is longer than gxsim plays.
+    Raise ScenarioError for *argument* if it is malformed or longer than gxsim can simulate.
     """
     if isinstance(value, Real) and not isinstance(value, bool):
-        result = float(value)
+        parsed_s = float(value)
     else:
         try:
-            result = duration_s(value)
+            parsed_s = duration_s(value)
         except ValueError as error:
             raise ScenarioError(Argument(argument), str(error)) from None
-    if math.isfinite(result):
-        check_horizon(result, Argument(argument))
-    return result
+    if math.isfinite(parsed_s):
+        check_horizon(parsed_s, Argument(argument))
+    return parsed_s
 
 
 def days(argument: str, value: float | str) -> int:
-    """The duration *value*, a number of days or a text such as ``90d``, ``18 months`` or ``3y``, in whole days.
+    """Convert a duration, given in days or as text such as ``90d``, ``18 months`` or ``3y``, to whole days.
 
-    Raises ScenarioError about *argument*, also where it is less than a day or more than a hundred years.
+    Raise ScenarioError for *argument* if it is malformed or not between 1 day and 100 years.
     """
     count = value
     if isinstance(value, str):
@@ -86,7 +89,7 @@ def days(argument: str, value: float | str) -> int:
 
 
 def check_namespace(case: Case, namespace: str) -> None:
-    """Raise ScenarioError if a *namespace* is asked for that *case* does not have."""
+    """Raise ScenarioError if *namespace* is neither empty nor in the input."""
     if namespace and namespace not in case.cluster.namespaces:
         hint = unknown_name(namespace, sorted(case.cluster.namespaces))
         raise ScenarioError(Argument("namespace"), f"there is no {namespace!r} in the input; {hint}")
@@ -114,7 +117,7 @@ def _parse_requirement(term: re.Match[str]) -> Requirement:
 
 
 def no_label(argument: Argument, label: str, nodes: Sequence[Node]) -> ScenarioError:
-    """The error about *argument* where none of *nodes* has the *label* that it names."""
+    """Build the error for an *argument* that names a label which no node has."""
     known = sorted({name for node in nodes for name in node.labels})
-    instead = unknown_name(label, known) if known else "the nodes in the input have no labels"
-    return ScenarioError(argument, f"no node has the label {label!r}; {instead}")
+    hint = unknown_name(label, known) if known else "the nodes in the input have no labels"
+    return ScenarioError(argument, f"no node has the label {label!r}; {hint}")

@@ -1,4 +1,4 @@
-"""The scenarios that come with gxsim."""
+"""``gxsim scenarios``: list the scenarios that ship with gxsim."""
 
 from dataclasses import dataclass
 from operator import itemgetter
@@ -21,13 +21,24 @@ SCENARIOS = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BundledScenarios(Answer):
-    """``scenarios``: one row per scenario with the question it answers."""
+    """The result of ``scenarios``: one row per bundled scenario."""
 
     scenarios: Table
 
 
 def scenarios() -> BundledScenarios:
-    """The names of the bundled scenarios, which every function takes, and the question that each one answers."""
+    """List the bundled scenarios. Any function of gxsim accepts one of these names as its input.
+
+    Returns
+    -------
+    BundledScenarios
+        Its table ``scenarios`` has each name and the question that the scenario answers.
+
+    Examples
+    --------
+    >>> "gx/node-loss" in gxsim.scenarios().scenarios.columns["scenario"]
+    True
+    """
     incidents = incident_names()
     rows = [
         {"scenario": name, "question": question, "is_incident": name in incidents}

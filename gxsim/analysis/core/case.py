@@ -1,4 +1,4 @@
-"""The Case that every command works with: what its input says, once the manifests in it are rolled out."""
+"""Load the input of a command as a Case, including the rollout of manifests that change a snapshot."""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
@@ -28,11 +28,10 @@ def case_of(
     allow_all_rejected: bool = False,
     rolls_out: bool = True,
 ) -> Case:
-    """The Case of *inputs* as ``gxsim.loader.case`` reads it, with what its manifests change of a snapshot done.
+    """Load *inputs* with ``gxsim.loader.case``, then roll out the manifests that change a snapshot.
 
-    A Case is returned as it is, also that of a ``gxsim.cluster``;
-    ``gxsim.load`` takes everything that adds to one. Without *rolls_out* the changes
-    of a snapshot are left to the caller.
+    A Case, or the Case of a ``gxsim.cluster``, is returned unchanged. With ``rolls_out=False`` the rollout is left to
+    the caller.
     """
     inputs = getattr(inputs, "case", inputs)
     if isinstance(inputs, Case):
@@ -56,7 +55,7 @@ def case_of(
 
 
 def completed(case: Case, variables: Mapping[str, str], *, strict: bool, rolls_out: bool = True) -> Case:
-    """The loader's *case* with the manifests that its faults apply, and with those beside a snapshot rolled out."""
+    """Finish a freshly loaded Case: read the manifests that its faults apply, add notes, and run its rollouts."""
     case = _with_notes_on_faults(_with_applied_powers(with_later_manifests(case, variables, strict=strict)))
     return _rolled_out(case) if rolls_out else case
 
@@ -69,32 +68,57 @@ def load(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Case:
-    """The Case that *path* describes, with everything that its files name; every function of gxsim takes it.
+    """Load the input once, so that several functions can use it.
 
-    *path* is a file, a folder, an archive or the name of a bundled scenario such as ``gx/node-loss``, or several of
-    them: a snapshot, manifests, a Scenario, a Model, in any mix. *node_shapes* add nodes, such as
-    ``count=4,cpu=16,memory=64Gi``. *scheduler* is a KubeSchedulerConfiguration file. *variables* replace ``${NAME}`` in
-    manifests. *strict* makes it an error that an object is left out. Raises ScenarioError with file, line and path.
+    Parameters
+    ----------
+    path : str, Path or sequence of these
+        Files, folders, archives or the name of a bundled scenario such as ``gx/node-loss``. They may hold any mix of
+        a snapshot, manifests, a Scenario and a Model.
+    node_shapes : str or sequence of str, optional
+        Nodes to add, such as ``count=4,cpu=16,memory=64Gi``.
+    scheduler : str or Path, optional
+        A KubeSchedulerConfiguration file.
+    variables : mapping, optional
+        Values for ``${NAME}`` placeholders in manifests.
+    strict : bool, default False
+        Raise an error for an object that would otherwise be left out with a note.
+
+    Returns
+    -------
+    Case
+        The loaded input, which any function of gxsim accepts in place of paths.
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid. The error names the file, line and field.
+
+    Examples
+    --------
+    >>> case = gxsim.load("shop.yaml")
+    >>> [node.name for node in case.cluster.nodes]
+    ['worker-1', 'worker-2', 'worker-3']
     """
     if isinstance(path, str | Path) and str(path) != STDIN and not Path(path).exists():
-        find_scenario(path)  # raises with the nearest name
+        find_scenario(path)  # raises an error that suggests the closest name
     return case_of(path, node_shapes, variables, scheduler, strict=strict)
 
 
 def _with_applied_powers(case: Case) -> Case:
-    """*case* with notes that say what powers the roles and bindings of its ``apply`` operations add."""
-    if not any(later.access_objects for later in case.cluster.later_manifests.values()):
+    """Add notes on the RBAC permissions that the Scenario's ``apply`` operations grant."""
+    if not any(manifests.access_objects for manifests in case.cluster.later_manifests.values()):
         return case
-    from gxsim.analysis.rbac.privilege_diff import with_applied_powers  # start-up time
+    from gxsim.analysis.rbac.privilege_diff import with_applied_powers  # deferred for a faster start-up
 
     return replace(case, notes=with_applied_powers(case.cluster, case.notes))
 
 
 def _with_notes_on_faults(case: Case) -> Case:
-    """*case* with a note for each parameter of its faults that is given and changes nothing."""
+    """Add a note for each fault parameter that is set but has no effect."""
     if case.document is None or not case.scenario.faults:
         return case
-    from gxsim.simulation.faults.parameters import parameters_without_effect  # start-up time, as below
+    from gxsim.simulation.faults.parameters import parameters_without_effect  # deferred for a faster start-up
 
     notes = parameters_without_effect(case.scenario.faults, case.document)
     return replace(case, notes=(*case.notes, *notes))
@@ -103,6 +127,7 @@ def _with_notes_on_faults(case: Case) -> Case:
 def _rolled_out(case: Case) -> Case:
     if not case.cluster.changes_snapshot:
         return case
-    from gxsim.analysis.core.rollout import rolled_out  # the clock takes longer to import than most inputs to read
+    # the simulator takes longer to import than most inputs take to load
+    from gxsim.analysis.core.rollout import rolled_out
 
     return rolled_out(case)

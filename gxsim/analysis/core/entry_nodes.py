@@ -1,4 +1,4 @@
-"""The nodes at which users come in, in answers that take nodes away without following requests."""
+"""The nodes where user traffic enters the cluster, for commands that remove nodes without simulating requests."""
 
 from collections.abc import Collection
 
@@ -8,14 +8,14 @@ from gxsim.util.units import listed
 
 
 def entry_nodes(model: Model) -> set[str]:
-    """The nodes whose address DNS gives to users, and those that alone run a proxy."""
-    alone = {edge.nodes[0] for edge in model.edges if len(edge.nodes) == 1}
-    return alone | {population.edge for population in model.populations if population.edge}
+    """Return the names of the nodes that DNS sends users to, and of those that run a proxy's only instance."""
+    single_proxy_nodes = {edge.nodes[0] for edge in model.edges if len(edge.nodes) == 1}
+    return single_proxy_nodes | {population.edge for population in model.populations if population.edge}
 
 
-def notes_on_entries(model: Model, away: Collection[str]) -> list[Note]:
-    """That the answer does not count what users lose while the nodes *away* are."""
-    if not (names := sorted(entry_nodes(model).intersection(away))):
+def notes_on_entries(model: Model, down_nodes: Collection[str]) -> list[Note]:
+    """Return a note that failed user requests are not counted, if any of *down_nodes* is an entry node."""
+    if not (names := sorted(entry_nodes(model).intersection(down_nodes))):
         return []
     reason = f"their requests fail while it is down; see gxsim lose {names[0]}"
     return [

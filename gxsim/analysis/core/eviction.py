@@ -1,4 +1,4 @@
-"""Predict the answer of the Eviction API without running the simulation."""
+"""Predict whether a PodDisruptionBudget (PDB) blocks an eviction, without running the simulation."""
 
 from gxsim.kube.controllers.disruption.eviction import check_eviction
 from gxsim.kube.controllers.disruption.pdb import Budgets

@@ -62,12 +62,13 @@ def changes_capacity(timeline: Timeline) -> bool:
 
 
 def _pods_by_location(state: ClusterState) -> dict[tuple[str, str], int]:
+    """Map the key and node name of each active pod to its row. Pending pods have an empty node name."""
     node_names = {row: node.name for row, node in enumerate(state.nodes)}
     pods = np.flatnonzero(state.pod_active).tolist()
     return {(state.pod_key(pod), node_names.get(state.pod_node[pod], "")): pod for pod in pods}
 
 
 def _movable_workloads(state: ClusterState, pods: list[int]) -> list[Workload]:
-    """Leave out DaemonSets: every node has their pods, and no operator can move them."""
+    """Return the workloads that own *pods*, except DaemonSets, whose pods no operator can move."""
     owners = (state.owners[row] for row in sorted(set(roots(state)[pods].tolist()) - {NO_OWNER}))
     return [owner.workload for owner in owners if owner.kind != "DaemonSet"]

@@ -26,7 +26,7 @@ class FailureKind(StrEnum):
 
 
 class FailureKey(NamedTuple):
-    """Identifies the failure of a node or zone across changes to the cluster, where rows differ."""
+    """The identity of a node or zone failure. Unlike row indices, it survives changes to the cluster."""
 
     kind: str
     name: str
@@ -56,7 +56,7 @@ class Failure(NamedTuple):
 
     @property
     def title(self) -> str:
-        """Return its name in result tables, such as ``node worker-2`` or ``crash loop of shop/cart``."""
+        """The name in result tables, such as ``node worker-2`` or ``crash loop of shop/cart``."""
         if self.pods:
             return f"{self.kind} of {self.name}"
         if self.kind == FailureKind.COMPONENT:

@@ -1,4 +1,4 @@
-"""Where the pods of a cluster are when the clock starts and why, and what a reader has to know about the input."""
+"""Summarise the input for a report: the cluster's initial state, its existing problems, and what is assumed."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -9,15 +9,14 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.core.autoscaler_notes import with_autoscaler_notes
 from gxsim.analysis.core.external_controllers import (
     changed_workloads,
     changes_capacity,
     disrupted_workloads,
     name_external_controllers,
 )
-from gxsim.analysis.core.new_volumes import notes_on_new_volumes
 from gxsim.analysis.core.reschedule import pending_reason
+from gxsim.kube.controllers.hpa.load import StatedLoad, WorkloadLoad
 from gxsim.kube.kubelet.image_pulls import is_named_by
 from gxsim.kube.netpol.connections import policies_of
 from gxsim.kube.scheduler import Framework, Profile
@@ -26,13 +25,17 @@ from gxsim.kube.state.columns import NOT_CREATED, ORIGIN_PLACEMENT, ORIGIN_SNAPS
 from gxsim.kube.state.label_index import LabelIndex, headings_of_pod
 from gxsim.kube.state.pod_addresses import pod_addresses
 from gxsim.kube.state.selection import NO_ENDPOINTS, pods_on_unknown_nodes, selected, with_unknown_pods
+from gxsim.loader.apply.storage_classes import note_on_class
 from gxsim.loader.case import Case, only_namespaces
 from gxsim.loader.files.fields import unknown_name
 from gxsim.loader.files.file_names import note_in_documents
-from gxsim.model.base.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, UNKNOWN, Note, unknown_without
+from gxsim.loader.objects.hpa import KIND
+from gxsim.loader.objects.objects import PARTLY_MODELLED
+from gxsim.model.base.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note, unknown_without
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import Cluster, Service, Unmodelled, Workload
 from gxsim.model.k8s.export_command import BESIDE_PODS, EXPORTED_KINDS
+from gxsim.model.k8s.hpa import Autoscaler
 from gxsim.model.k8s.names import is_in_namespace, namespace_in
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.target_ports import undeclared_ports
@@ -46,6 +49,58 @@ from gxsim.simulation.dependencies.states import FAILS, failing_by_policies, fai
 from gxsim.simulation.dependencies.workloads import TO_AN_END
 from gxsim.simulation.reasons import Reason
 from gxsim.util.units import listed
+
+
+def notes_on_new_volumes(original: Cluster, state: ClusterState) -> Iterator[Note]:
+    """Yield a note for each StorageClass that the input lacks and that a new volume in *state* needs.
+
+    Such a class may allow only some nodes (allowedTopologies in checkVolumeProvisions, kubernetes
+    pkg/scheduler/framework/plugins/volumebinding/binder.go), or may not exist. It is irrelevant to a live PVC that no
+    pod uses, or whose volume the *original* cluster failed to provision immediately.
+    """
+    if not original.lacks("StorageClass"):
+        return
+    missing = {
+        storage_class.name: storage_class for storage_class in state.cluster.storage_classes if storage_class.missing
+    }
+    immediate = {name for name, storage_class in missing.items() if storage_class.binding_mode == "Immediate"}
+    used_pvcs = {key for template in state.templates for key in template.claim_keys}
+    settled_pvcs = {
+        claim.key
+        for claim in original.claims
+        if claim.bound or (claim.uid and (claim.storage_class in immediate or claim.key not in used_pvcs))
+    }
+    settled_pvcs |= {key for pod in original.pods if pod.node_name for key in pod.template.claim_keys}
+    new_pvcs = (claim for claim in state.storage.claims.values() if claim.key not in settled_pvcs and not claim.assumed)
+    for name in dict.fromkeys(claim.storage_class or "" for claim in new_pvcs):
+        if name in missing:
+            yield note_on_class(missing[name])
+
+
+STATED_RATE = "its metrics follow the Model's request rate per ready pod, without delay or retries"
+
+
+def with_autoscaler_notes(notes: Sequence[Note], case: Case, state: ClusterState) -> tuple[Note, ...]:
+    """Replace the general note on HPAs with one per HPA, if the Model defines user load."""
+    if not (case.model.populations and state.cluster.autoscalers):
+        return tuple(notes)
+    load = StatedLoad(case.model, case.began_unix_s)
+    hpa_notes = (note for hpa in state.cluster.autoscalers for note in _notes(hpa, load.of(state, hpa, {})))
+    return (*(note for note in notes if note.reason != PARTLY_MODELLED[KIND]), *hpa_notes)
+
+
+def _notes(hpa: Autoscaler, load: WorkloadLoad) -> Iterator[Note]:
+    """Yield the assumptions under which an HPA follows the Model's load, or the reason why it cannot."""
+    subject, source, unknown = f"{KIND} {hpa.key}", hpa.source, "; ".join(load.unknown)
+    if not load.known:
+        yield Note(category=NOT_MODELLED, subject=subject, reason=f"{PARTLY_MODELLED[KIND]}: {unknown}", source=source)
+        return
+    reason = "; ".join(filter(None, [STATED_RATE, load.cpu_source]))
+    yield Note(category=ASSUMED, subject=subject, reason=reason, source=source, about=ABOUT_SERVICES)
+    if unknown:
+        reason = f"one of its metrics is unknown, so it keeps at least its initial replicas: {unknown}"
+        yield Note(category=NOT_MODELLED, subject=subject, reason=reason, source=source)
+
 
 PENDING_PODS = TableSchema(
     "pending",
@@ -72,7 +127,7 @@ REFUSED_PODS = TableSchema(
 
 
 class OneRun(NamedTuple):
-    """The *seed* of a single run, and the *command* that gives the range of its times."""
+    """The *seed* of a result that comes from a single run, and the *command* that can report ranges instead."""
 
     seed: int
     command: str
@@ -80,24 +135,38 @@ class OneRun(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Beginning:
-    """The cluster at t = 0 in counts and names, and the notes about its input.
+    """The state of the cluster at time 0, and the notes on its input. Results expose it as ``beginning``.
 
-    ``running`` pods are where the snapshot shows them, ``given`` ones where a Placement puts them, ``placed`` ones
-    where the scheduler of gxsim does. ``in_input`` says whether the input has pods at all, ``rolled_out`` whether a
-    manifest replaced some of them, ``is_snapshot`` whether its objects come from a running cluster. ``pending`` has one
-    row for each pod without a node, ``refused`` one for each workload that lacks pods because admission refused them.
-    ``unready_services`` have a selector, or named pods, and no ready endpoint; ``taken_down`` are those of them that
-    had one before the manifests beside the snapshot were applied. ``not_listed`` says why kinds are not in a snapshot,
-    as far as it records that, ``is_limited`` whether it has the objects of some namespaces only.
-    ``incomplete`` are the exported kinds of which the input lacks objects, ``files`` the names of the input's files.
-    ``file_names`` are what stored documents call these, by their paths.
-    ``lacks_pods`` says that a snapshot has workloads, and not their pods, so that gxsim chose where these run.
-    ``unknown_needs`` are so many of so many workloads, in answers where one of them may fail unseen;
-    ``failing_services`` fail from the start with the unready ones. ``one_run`` is set where times are of a single run.
-    ``refused_needs`` are the stated ones that network policies refuse, and the links within consensus groups;
-    ``refused_services`` fail by these.
-    ``separate_databases`` are called by one name and do not share their data.
-    ``has_jobs`` says that the input has CronJobs, or Jobs that have not ended.
+    Attributes
+    ----------
+    running, given, placed
+        The number of pods whose node comes from the snapshot, from a Placement, and from gxsim's scheduler.
+    in_input, rolled_out, is_snapshot
+        Whether the input has pods, a manifest replaced some of them, and the objects come from a running cluster.
+    pending, refused
+        One row per Pending pod, and one per workload whose pods admission rejected.
+    unready_services, taken_down
+        The Services without a ready endpoint, and those of them that had one before the manifests were applied.
+    not_listed
+        Why each kind is absent from the snapshot, where the snapshot records it.
+    is_limited, incomplete
+        Whether the snapshot covers only some namespaces, and the kinds that are missing or partial.
+    files, file_names
+        The names of the input files, and a map from their paths to the names used in saved output.
+    lacks_pods
+        Whether a snapshot has workloads but no pods, so that gxsim chose their nodes.
+    unknown_needs
+        The number of workloads whose dependencies are unknown, and the total. The first is 0 without an outage.
+    failing_services
+        The Services that are down at the start because they depend on an unready one.
+    refused_needs, refused_services
+        The declared dependencies and consensus links that NetworkPolicies deny, and the Services that fail as a result.
+    separate_databases
+        Databases that sit behind one name but do not share their data.
+    one_run
+        Set if the reported times come from a single run.
+    has_jobs
+        Whether the input has CronJobs or unfinished Jobs.
     """
 
     running: int
@@ -125,65 +194,73 @@ class Beginning:
     one_run: OneRun | None = None
     has_jobs: bool = False
     namespaces: frozenset[str] = frozenset()
-    without_nodes: int = 0  # pods of an input that has no node, in an answer that needs none
+    without_nodes: int = 0  # number of pods in an input without Nodes, for commands that need none
 
     @property
     def pods(self) -> int:
-        """All pods that exist and are not over, with or without a node."""
+        """The number of active pods, including Pending ones."""
         return self.running + self.given + self.placed + len(self.pending)
 
     def with_notes(self, notes: Iterable[Note]) -> "Beginning":
-        """The same with more *notes*, each once."""
+        """Return a copy with *notes* added, without duplicates."""
         return replace(self, notes=tuple(dict.fromkeys((*self.notes, *notes))))
 
     def of_runs(self, runs: int, seed: int, command: str) -> "Beginning":
-        """The same for an answer of *command* with so many *runs* from *seed* on; a single one says that it is one."""
+        """Return a copy that records the *seed* and *command* if there was only one run."""
         return replace(self, one_run=OneRun(seed, command) if runs == 1 else None)
 
     def with_needs(self, graph: Graph, *, has_outage: bool = True) -> "Beginning":
-        """The same with the notes of *graph*, and where the answer *has an outage* how much of it is unknown."""
+        """Extend ``with_graph`` with the Services that depend on unready ones.
+
+        If the result has an outage, also count the workloads whose dependencies are unknown, as they may fail
+        unnoticed.
+        """
         unknown = sum(known == UNKNOWN_NEEDS for known in graph.known.values()) if has_outage else 0
         unready = set(map(service_vertex, self.unready_services))
         states = failing_without(graph, unready) if any(map(graph.needed_by, unready)) else {}
-        failing = [v.key for v, state in states.items() if (v.kind, state) == (SERVICE, FAILS) and v not in unready]
-        needs = (unknown, len(graph.known))
-        return replace(self.with_graph(graph), unknown_needs=needs, failing_services=tuple(failing))
+        failing = [
+            vertex.key
+            for vertex, status in states.items()
+            if vertex.kind == SERVICE and status == FAILS and vertex not in unready
+        ]
+        counts = (unknown, len(graph.known))
+        return replace(self.with_graph(graph), unknown_needs=counts, failing_services=tuple(failing))
 
     def with_graph(self, graph: Graph) -> "Beginning":
-        """The same with the notes of *graph*, and with its stated needs that network policies refuse."""
+        """Return a copy with the notes of *graph* and the declared dependencies that NetworkPolicies deny."""
         services = tuple(vertex.key for vertex in failing_by_policies(graph) if vertex.kind == SERVICE)
-        refused = tuple(refused_at_start(graph))
-        return replace(self.with_notes(graph.notes), refused_needs=refused, refused_services=services)
+        denied = tuple(refused_at_start(graph))
+        return replace(self.with_notes(graph.notes), refused_needs=denied, refused_services=services)
 
     def with_run(self, health: Health, *, has_outage: bool = True) -> "Beginning":
-        """Add what a run shows: its dependencies, affected operators, and groups that policies split."""
-        own, graph = self.with_needs(health.graph, has_outage=has_outage), health.graph
-        own = own.with_external_controllers(
+        """Add what a run shows: its dependencies, affected operators, and consensus groups that policies split."""
+        summary, graph = self.with_needs(health.graph, has_outage=has_outage), health.graph
+        summary = summary.with_external_controllers(
             health.timeline.state, disrupted_workloads(health), affects_capacity=changes_capacity(health.timeline)
         )
-        apart = tuple(apart_at_start(health))
-        states = failing_without(graph, [group.source for group in apart if group.fails]) if apart else {}
-        failing = (v.key for v, state in states.items() if (v.kind, state) == (SERVICE, FAILS))
-        services = tuple(dict.fromkeys((*own.refused_services, *failing)))
-        return replace(own, refused_needs=(*apart, *own.refused_needs), refused_services=services)
+        split_groups = tuple(apart_at_start(health))
+        states = failing_without(graph, [group.source for group in split_groups if group.fails]) if split_groups else {}
+        failing = (vertex.key for vertex, status in states.items() if (vertex.kind, status) == (SERVICE, FAILS))
+        services = tuple(dict.fromkeys((*summary.refused_services, *failing)))
+        return replace(summary, refused_needs=(*split_groups, *summary.refused_needs), refused_services=services)
 
     def with_external_controllers(
         self, state: ClusterState, workloads: Iterable[Workload], *, affects_capacity: bool = True
     ) -> "Beginning":
-        """Name the operators of the affected *workloads*, and the node autoscalers, beside the verdict."""
+        """Add prominent notes on node autoscalers and on the operators of the affected *workloads*."""
         return replace(
             self, notes=name_external_controllers(self.notes, state, workloads, affects_capacity=affects_capacity)
         )
 
     def with_change(self, before: ClusterState, after: ClusterState) -> "Beginning":
-        """Name the operators and node autoscalers that could react to the change from *before* to *after*."""
+        """Add notes on the operators and node autoscalers that could react to the change from *before* to *after*."""
         affects_capacity = bool(before.node_exists.sum() != after.node_exists.sum() or after.pending_pods())
         return self.with_external_controllers(
             before, changed_workloads(before, after), affects_capacity=affects_capacity
         )
 
     def with_problems_of(self, namespace: str) -> "Beginning":
-        """The same with only those Pending or refused pods and unready Services that are of *namespace*, if given."""
+        """Keep only the Pending pods, rejected pods and unready Services in *namespace*. Empty keeps all."""
         if not namespace:
             return self
         return replace(
@@ -195,19 +272,21 @@ class Beginning:
         )
 
     def in_documents(self) -> "Beginning":
-        """The same with the names that stored documents have for files."""
+        """Return a copy whose notes name files as saved output does, relative to the scenario's folder."""
         notes = (note_in_documents(note, self.file_names) for note in self.notes)
         return replace(self, notes=tuple(dict.fromkeys(notes)))
 
 
 def beginning(case: Case, state: ClusterState) -> Beginning:
-    """What there is to say about *state*, which is that of *case* when the clock starts."""
+    """Summarise the input *case* and its initial *state*."""
     bound = state.pod_exists & (state.pod_phase <= PHASE_RUNNING) & (state.pod_node != PENDING)
     running = int(np.count_nonzero(bound & (state.pod_origin == ORIGIN_SNAPSHOT)))
     from_placement = int(np.count_nonzero(bound & (state.pod_origin == ORIGIN_PLACEMENT)))
     unready = tuple(unready_services(state))
-    found = (*_unknown_endpoints(state), *_missing_ports(state), *_unknown_nodes(state), *_few_addresses(state))
-    notes = notes_of(case, [*state.notes, *found, *notes_on_new_volumes(case.cluster, state), *_idle_images(case)])
+    state_notes = (*_unknown_endpoints(state), *_missing_ports(state), *_unknown_nodes(state), *_few_addresses(state))
+    notes = notes_of(
+        case, [*state.notes, *state_notes, *notes_on_new_volumes(case.cluster, state), *_idle_images(case)]
+    )
     if from_placement or any(pod.placed for pod in case.cluster.pods):
         notes = (*_impossible_placement(case, state), *_written_placement(case), *notes)
     return Beginning(
@@ -230,35 +309,42 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
         lacks_pods=state.cluster.lacks("Pod"),
         separate_databases=tuple(separate_databases(state, case.model, partial(graph_of, state, case.model))),
         namespaces=frozenset(state.cluster.namespaces),
-        has_jobs=any(one.kind in TO_AN_END and not one.finished for one in state.cluster.workloads),
+        has_jobs=any(workload.kind in TO_AN_END and not workload.finished for workload in state.cluster.workloads),
     )
 
 
 def _written_placement(case: Case) -> Iterator[Note]:
-    """A note that the answer rests on the Placement of *case*, if a file has one."""
+    """Yield a note if pod placement comes from a Placement file instead of a running cluster."""
     document = next((document for document in case.own_documents if document.kind == "Placement"), None)
     if document is None or case.placement is None:
         return
     entries = enumerate(case.placement.pods)
-    places = (("spec", "pods", index, "node" if entry.pod else "nodes") for index, entry in entries)
-    files = dict.fromkeys(document.written_at(place)[0].file for place in places)  # patches have files of their own
+    field_paths = (("spec", "pods", index, "node" if entry.pod else "nodes") for index, entry in entries)
+    files = dict.fromkeys(
+        document.written_at(field_path)[0].file for field_path in field_paths
+    )  # a patch may come from another file
     subject = f"the placement in {listed([case.file_names.get(file, file) for file in files])}"
     reason = "not read from a running cluster"
     yield Note(category=ASSUMED, subject=subject, reason=reason, first=True)
 
 
 def overfull_nodes(case: Case, state: ClusterState) -> dict[str, str]:
-    """The nodes on which the written Placement of *case* puts more than they have, each with the first such resource.
+    """Map each node that the Placement file overcommits to the first resource that it runs out of.
 
-    A kubelet rejects the pods that do not fit, see ``admission.node_name.rejection``.
+    A kubelet would reject the pods that do not fit.
     """
     if not any(document.kind == "Placement" for document in case.own_documents):
         return {}
-    given = state.pod_active & (state.pod_origin == ORIGIN_PLACEMENT) & (state.pod_node != PENDING)
-    short = {
-        node: state.requested[node] > state.allocatable[node] for node in np.unique(state.pod_node[given]).tolist()
+    from_placement = state.pod_active & (state.pod_origin == ORIGIN_PLACEMENT) & (state.pod_node != PENDING)
+    exceeded = {
+        node: state.requested[node] > state.allocatable[node]
+        for node in np.unique(state.pod_node[from_placement]).tolist()
     }
-    return {state.nodes[node].name: state.resources[int(of.argmax())] for node, of in short.items() if of.any()}
+    return {
+        state.nodes[node].name: state.resources[int(is_exceeded.argmax())]
+        for node, is_exceeded in exceeded.items()
+        if is_exceeded.any()
+    }
 
 
 def _impossible_placement(case: Case, state: ClusterState) -> Iterator[Note]:
@@ -269,11 +355,15 @@ def _impossible_placement(case: Case, state: ClusterState) -> Iterator[Note]:
 
 
 def _idle_images(case: Case) -> Iterator[Note]:
-    """A note for each entry of ``localImages`` that names no image of the input."""
+    """Yield a note for each ``localImages`` entry that matches no image in the input."""
     cluster = case.cluster
-    later = (one.template for manifests in cluster.later_manifests.values() for one in manifests.workloads)
-    templates = (*cluster.templates, *later) if case.model.local_images else ()
-    images = sorted({one.image for template in templates for one in (*template.init_containers, *template.containers)})
+    later_templates = (
+        workload.template for manifests in cluster.later_manifests.values() for workload in manifests.workloads
+    )
+    templates = (*cluster.templates, *later_templates) if case.model.local_images else ()
+    images = sorted(
+        {container.image for template in templates for container in (*template.init_containers, *template.containers)}
+    )
     for index, entry in enumerate(case.model.local_images):
         if not any(is_named_by(image, entry.image) for image in images):
             reason = f"no pod has an image {entry.image!r}; {unknown_name(entry.image, images)}"
@@ -281,15 +371,15 @@ def _idle_images(case: Case) -> Iterator[Note]:
 
 
 def apart_at_start(health: Health) -> Iterator[RefusedAtStart]:
-    """The consensus groups and datastores of which a policy keeps one member from another at 0."""
+    """Yield the consensus groups and datastores whose members a NetworkPolicy separates at time 0."""
     for group, links in health.own.voter_links.items():
-        if (state := health.own(group).at(0.0)) and (why := links.why_apart(0.0)):
-            lacks = "no quorum" if state == FAILS else "fewer members"
-            yield RefusedAtStart(group, f"{group.key} has {lacks}: {why}", bool(state == FAILS))
+        if (status := health.own(group).at(0.0)) and (why := links.why_apart(0.0)):
+            problem = "no quorum" if status == FAILS else "fewer members"
+            yield RefusedAtStart(group, f"{group.key} has {problem}: {why}", bool(status == FAILS))
 
 
 def _incomplete(cluster: Cluster) -> frozenset[str]:
-    """The exported kinds that *cluster* lacks, or has for some namespaces only."""
+    """Return the exported kinds that the input lacks, or has for only some namespaces."""
     lacking = {kind.name for kind in EXPORTED_KINDS if cluster.lacks(kind.name)} | cluster.partial_kinds.keys()
     if only_namespaces(cluster):
         lacking |= BESIDE_PODS
@@ -297,39 +387,39 @@ def _incomplete(cluster: Cluster) -> frozenset[str]:
 
 
 def pending_pods(state: ClusterState, profile: Profile) -> Table:
-    """One row per pod that has no node, with the sentence of the scheduler."""
+    """Tabulate the Pending pods with the scheduler's reason for each."""
     pods = np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
     reasons: dict[tuple[int, int], dict[str, Reason | str]] = {}
-    # A scheduler of its own: one that breaks ties at random must not spend a draw on a question.
+    # Use a separate scheduler, so that this query consumes none of the run's random tie-breaks.
     framework = Framework(state, profile) if pods else None
+    queued = "it fits on a node and is waiting for the scheduler"
     rows = []
     for pod in pods:
-        alike = (int(state.pod_template[pod]), int(state.pod_owner[pod]))
-        if framework is not None and alike not in reasons:
-            decision, waits = framework.decide(pod), "it fits on a node and is waiting for the scheduler"
-            diagnosis = Reason.unschedulable(decision.diagnosis.fit_error) if decision.diagnosis else waits
-            reasons[alike] = {"why": pending_reason(decision) or waits, "diagnosis": diagnosis}
-        rows.append({"pod": state.pod_key(pod), "workload": workload_of(state, pod), **reasons[alike]})
+        cache_key = (int(state.pod_template[pod]), int(state.pod_owner[pod]))
+        if framework is not None and cache_key not in reasons:
+            decision = framework.decide(pod)
+            diagnosis = Reason.unschedulable(decision.diagnosis.fit_error) if decision.diagnosis else queued
+            reasons[cache_key] = {"why": pending_reason(decision) or queued, "diagnosis": diagnosis}
+        rows.append({"pod": state.pod_key(pod), "workload": workload_of(state, pod), **reasons[cache_key]})
     return PENDING_PODS.table(rows)
 
 
 def refused_pods(state: ClusterState) -> Table:
-    """One row per workload that lacks pods because admission refused them, in the API server's words."""
-    messages = {(e.kind, e.name): e.message for e in state.events if e.reason in NOT_CREATED}
+    """Tabulate the workloads whose pods admission rejected, with the API server's message."""
+    messages = {(event.kind, event.name): event.message for event in state.events if event.reason in NOT_CREATED}
     rows = []
     for index, owner in enumerate(state.owners):
         message = messages.get((owner.kind, owner.key))
         if message:
             owners = roots(state) if owner.kind == "Deployment" else state.pod_owner
-            have = int(np.count_nonzero(state.pod_active & (owners == index)))
-            missing = max(1, owner.replicas - have) if owner.kind != "DaemonSet" else 1
-            workload = owner.key
-            rows.append({"workload": workload, "kind": owner.kind, "missing": missing, "why": message})
+            existing = int(np.count_nonzero(state.pod_active & (owners == index)))
+            missing = max(1, owner.replicas - existing) if owner.kind != "DaemonSet" else 1
+            rows.append({"workload": owner.key, "kind": owner.kind, "missing": missing, "why": message})
     return REFUSED_PODS.table(rows)
 
 
 def unready_services(state: ClusterState) -> Iterator[str]:
-    """Services with a selector or with named pods that have no ready endpoint."""
+    """Yield the key of each Service that has a selector or named pods, but no ready endpoint."""
     ready = _Templates(state, state.pod_active & state.pod_ready)
     existing = _Templates(state, state.pod_active)
     for service in state.cluster.services:
@@ -344,7 +434,7 @@ def unready_services(state: ClusterState) -> Iterator[str]:
 
 
 def _unknown_endpoints(state: ClusterState) -> Iterator[Note]:
-    """A note for each Service of which the input does not say which pods it has."""
+    """Yield a note for each Service whose pods cannot be determined from the input."""
     for name, reason in with_unknown_pods(state).items():
         lacking = state.cluster.lacking("EndpointSlice", namespace=namespace_in(name))
         missing = lacking if reason == NO_ENDPOINTS else ()
@@ -353,7 +443,7 @@ def _unknown_endpoints(state: ClusterState) -> Iterator[Note]:
 
 
 def _missing_ports(state: ClusterState) -> Iterator[Note]:
-    """A note for each port of a Service that has no endpoint, or whose number none of the pods declares."""
+    """Yield a note for each Service port whose target port none of the pods declares."""
     existing = _Templates(state, state.pod_active)
     for service in state.cluster.services:
         if service.headless:
@@ -373,7 +463,7 @@ def _missing_ports(state: ClusterState) -> Iterator[Note]:
 
 
 def _unknown_nodes(state: ClusterState) -> Iterator[Note]:
-    """A note on the workloads that run on nodes that the input does not tell, although it has other pods."""
+    """Yield a note on the workloads whose pods are missing from an input that has other pods."""
     if state.cluster.lacks("Pod"):
         return
     pods = np.flatnonzero(pods_on_unknown_nodes(state)).tolist()
@@ -383,7 +473,7 @@ def _unknown_nodes(state: ClusterState) -> Iterator[Note]:
 
 
 def _few_addresses(state: ClusterState) -> Iterator[Note]:
-    """A note on the nodes whose pod network is smaller than the number of pods that they may have."""
+    """Yield a note on the nodes whose podCIDR has fewer addresses than their pod limit."""
     by_count: dict[int, list[str]] = {}
     for node, count in pod_addresses(state.cluster).items():
         by_count.setdefault(count, []).append(node)
@@ -394,7 +484,7 @@ def _few_addresses(state: ClusterState) -> Iterator[Note]:
 
 
 class _Templates:
-    """The templates of some *pods*, one for all that no Service tells apart; they are indexed when first asked for."""
+    """A lazy label index of the templates of the *pods* in a mask. Templates that look alike to Services count once."""
 
     def __init__(self, state: ClusterState, pods: NDArray[np.bool_]):
         self._state, self._pods = state, pods
@@ -409,21 +499,22 @@ class _Templates:
     @cached_property
     def _indexed(self) -> tuple[list[PodTemplate], LabelIndex]:
         used = (self._state.templates[row] for row in np.unique(self._state.pod_template[self._pods]).tolist())
-        templates = list({(one.namespace, *one.labels.items(), one.named_ports): one for one in used}.values())
+        distinct = {(template.namespace, *template.labels.items(), template.named_ports): template for template in used}
+        templates = list(distinct.values())
         index = LabelIndex()
         for number, template in enumerate(templates):
             index.file(number, headings_of_pod(template.namespace, template.labels))
         return templates, index
 
 
-def notes_of(case: Case, more: Iterable[Note] = ()) -> tuple[Note, ...]:
-    """All notes about *case* and *more*, each once, with what is not modelled first."""
-    listed = [*_not_modelled(case.cluster.unmodelled, case.notes), *case.notes, *policies_of(case.cluster).notes, *more]
-    return tuple({(note.category, note.subject, note.reason, str(note.value)): note for note in listed}.values())
+def notes_of(case: Case, extra: Iterable[Note] = ()) -> tuple[Note, ...]:
+    """Collect the notes on *case* and the *extra* ones, without duplicates and with unmodelled objects first."""
+    notes = [*_not_modelled(case.cluster.unmodelled, case.notes), *case.notes, *policies_of(case.cluster).notes, *extra]
+    return tuple({(note.category, note.subject, note.reason, str(note.value)): note for note in notes}.values())
 
 
 def _not_modelled(objects: Sequence[Unmodelled], notes: Sequence[Note]) -> Iterator[Note]:
-    """A note for each of *objects* that *notes* do not mention."""
+    """Yield a note for each unmodelled object that *notes* do not already mention."""
     known = {(note.source, note.reason) for note in notes if note.source}
     for obj in sorted(objects, key=lambda obj: (obj.kind, obj.name, obj.source)):
         if (obj.source, obj.reason) not in known:

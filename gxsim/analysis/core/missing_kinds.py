@@ -1,4 +1,7 @@
-"""Kinds that an answer depends on and the input lacks: what is unknown without them, and what brings them."""
+"""Notes on object kinds that the input lacks although a result depends on them.
+
+A missing kind is treated as unknown, never as "there are none".
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -17,18 +20,18 @@ from gxsim.util.units import listed
 
 VOLUME_LIMITS = unknown_without("CSINode", "CSINodes", "no volume attach limit is assumed")
 BUDGETS = unknown_without("PodDisruptionBudget", "PodDisruptionBudgets", "every eviction is assumed to be allowed")
-# Victims are chosen so that the fewest budgets are violated (pickOneNodeForPreemption in kubernetes pkg/scheduler/
-# framework/preemption/preemption.go).
+# Preemption chooses the victims that violate the fewest PDBs (pickOneNodeForPreemption in kubernetes
+# pkg/scheduler/framework/preemption/preemption.go).
 VICTIMS = unknown_without("PodDisruptionBudget", "PodDisruptionBudgets", "they may decide which pods are preempted")
 DEPLOYMENTS = unknown_without("Deployment", "Deployments", "no rollout is assumed at peak")
 CRON_JOBS = unknown_without("CronJob", "CronJobs", "none of their Jobs is assumed to run at peak")
 MAY_BLOCK = f"{TAKEN_AS_FREE}; those on the node have to be evicted, too, and may block the drain"
-MOST_NAMESPACES = 3  # that a note names
+MOST_NAMESPACES = 3
 SERVICES = unknown_without("Service", "Services", "which Services go down is unknown")
 
 
 def with_missing_kinds(
-    beginning: Beginning,
+    summary: Beginning,
     state: ClusterState,
     *,
     placed: Iterable[int] = (),
@@ -38,15 +41,23 @@ def with_missing_kinds(
     interrupts: bool = False,
     at_peak: bool = False,
 ) -> Beginning:
-    """*beginning* with a note on each kind that the input lacks and that decides about pods.
+    """Return *summary* with a note on each missing kind that could change the result.
 
-    *placed* are the pods that the scheduler put on a node, *evicts* says whether any is evicted through the API,
-    *preempts* whether any gives way to one of higher priority, *drains* whether the answer is about nodes from which
-    all pods have to go, those that the input lacks included, *interrupts* whether it tells which Services have no
-    endpoint, *at_peak* whether it counts the pods that Deployments and CronJobs have at times only.
+    Parameters
+    ----------
+    placed
+        Rows of the pods that were scheduled. Their volumes need the attach limits in CSINodes.
+    evicts, preempts
+        Whether any pod is evicted through the API, or preempted. Both depend on PDBs.
+    drains
+        Whether nodes are drained, which also evicts pods that the input lacks.
+    interrupts
+        Whether the result reports outages of Services.
+    at_peak
+        Whether the result counts the temporary pods of rollouts and CronJobs.
     """
     if drains:
-        beginning = replace(beginning, notes=tuple(map(_on_drained_nodes, beginning.notes)))
+        summary = replace(summary, notes=tuple(map(_on_drained_nodes, summary.notes)))
     notes = []
     if _lacks_csi_nodes(state.cluster) and _attach_volumes(state, placed):
         notes.append(VOLUME_LIMITS)
@@ -54,33 +65,37 @@ def with_missing_kinds(
         notes += _lacking(state.cluster, BUDGETS if evicts else VICTIMS)
     if interrupts:
         notes += _lacking(state.cluster, SERVICES)
-    if at_peak and state.cluster.lacks("Deployment") and any(HASH_LABEL in one.labels for one in state.templates):
+    if (
+        at_peak
+        and state.cluster.lacks("Deployment")
+        and any(HASH_LABEL in template.labels for template in state.templates)
+    ):
         notes.append(DEPLOYMENTS)
-    makers = {workload.owner.kind for workload in state.cluster.workloads if workload.owner}
-    if at_peak and state.cluster.lacks("CronJob") and "CronJob" in makers:
+    owner_kinds = {workload.owner.kind for workload in state.cluster.workloads if workload.owner}
+    if at_peak and state.cluster.lacks("CronJob") and "CronJob" in owner_kinds:
         notes.append(CRON_JOBS)
-    return beginning.with_notes(notes)
+    return summary.with_notes(notes)
 
 
 def _lacks_csi_nodes(cluster: Cluster) -> bool:
-    """Whether the input has no CSINode, and not every node has its attach limit from a shape."""
+    """Return True if the input has no CSINodes, and node shapes do not give every node an attach limit."""
     limited = {csi_node.name for csi_node in cluster.csi_nodes}
     shaped = {node.name for node in cluster.nodes if node.source == NODE_SHAPES}
     return "CSINode" not in cluster.exported_kinds and limited <= shaped and len(limited) < len(cluster.nodes)
 
 
 def has_preempted(timeline: Timeline) -> bool:
-    """Whether any pod was deleted in *timeline* to make room for another one."""
+    """Return True if any pod was preempted during the run."""
     return any(event.reason == "Preempted" for event in timeline.events)
 
 
 def _on_drained_nodes(note: Note) -> Note:
-    """*note* with what pods that the input lacks mean for a drain, if it is about such pods."""
+    """Reword a note on missing pods to say that they may block a drain. Other notes are unchanged."""
     return replace(note, reason=MAY_BLOCK) if note.reason == TAKEN_AS_FREE else note
 
 
 def _lacking(cluster: Cluster, note: Note) -> Iterator[Note]:
-    """*note* if the input lacks its kind; where that holds for some namespaces, it names them."""
+    """Yield *note* if the input lacks its kind, naming the namespaces if only some are affected."""
     (kind,) = note.missing
     if cluster.lacks(kind):
         yield note
@@ -89,6 +104,6 @@ def _lacking(cluster: Cluster, note: Note) -> Iterator[Note]:
 
 
 def _attach_volumes(state: ClusterState, pods: Iterable[int]) -> bool:
-    """Whether a node has to attach a volume for any of *pods*."""
+    """Return True if any of *pods* has a volume that must be attached to its node."""
     volumes = AttachedVolumes(Attachments())
     return any(volumes.volumes_of(state, state.templates[state.pod_template[pod]]) for pod in pods)

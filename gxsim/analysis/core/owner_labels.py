@@ -1,4 +1,4 @@
-"""Who owns a Service or a workload, by a label such as ``team``."""
+"""Attribute Services and workloads to their owners by a label such as ``team``."""
 
 from collections.abc import Iterable, Mapping
 
@@ -13,31 +13,31 @@ Labels = Mapping[str, str]
 
 
 def owners_by_label(case: Case, state: ClusterState, graph: Graph, label: str) -> dict[tuple[str, str], Joined]:
-    """The value of *label* for the objects of *graph*, by their kind and ``namespace/name``; none without a *label*.
+    """Map each namespaced object of *graph*, as (kind, ``namespace/name``), to its values of *label*.
 
-    That is the object's own, else that of its workloads, of their pods, or of its namespace; several are joined by
-    commas. Raises ScenarioError where none of these has the label.
+    The label is looked up on the object, then on its workloads, their pod templates and its namespace. An empty *label*
+    gives an empty map. Raise ScenarioError if nothing has the label.
     """
     if not label:
         return {}
-    written, owners, known = _written_labels(case), {}, set[str]()
+    object_labels, owners, known_keys = _written_labels(case), {}, set[str]()
     for vertex in graph.vertices:
         if not vertex.namespace:
             continue
         workloads = graph.backends.get(vertex, (vertex,))
-        if vertex.kind == GROUP:  # a store has the name of its workload
+        if vertex.kind == GROUP:  # a datastore is named after its workload
             workloads = tuple(workload for workload in graph.workloads if workload.key == vertex.key)
         levels = (
-            [written.get(vertex, {})],
-            [written.get(workload, {}) for workload in workloads],
-            [state.owners[row].template.labels for one in workloads for row in graph.workloads.get(one, ())],
+            [object_labels.get(vertex, {})],
+            [object_labels.get(workload, {}) for workload in workloads],
+            [state.owners[row].template.labels for workload in workloads for row in graph.workloads.get(workload, ())],
             [case.cluster.namespaces.get(vertex.namespace, {})],
         )
-        known.update(key for level in levels for labels in level for key in labels)
+        known_keys.update(key for level in levels for labels in level for key in labels)
         owners[vertex.kind, vertex.key] = next(filter(None, (_values(level, label) for level in levels)), Joined())
-    if label not in known:
-        instead = unknown_name(label, sorted(known)) if known else "they have no labels"
-        problem = f"no Service, workload or namespace has the label {label!r}; {instead}"
+    if label not in known_keys:
+        hint = unknown_name(label, sorted(known_keys)) if known_keys else "they have no labels"
+        problem = f"no Service, workload or namespace has the label {label!r}; {hint}"
         raise ScenarioError(Argument("owner_label"), problem)
     return owners
 
@@ -47,11 +47,11 @@ def _values(objects: Iterable[Labels], label: str) -> Joined:
 
 
 def _written_labels(case: Case) -> dict[Vertex, Labels]:
-    """The labels of the objects of the input; of one that is given twice those of the later document hold."""
-    written: dict[Vertex, Labels] = {}
+    """Return the labels of each input object. If an object is given twice, the later value of a label wins."""
+    by_object: dict[Vertex, Labels] = {}
     for document in case.objects:
         metadata = document.value.get("metadata")
         if isinstance(metadata, Mapping) and isinstance(labels := metadata.get("labels"), Mapping):
             vertex = Vertex(str(document.kind), str(metadata.get("namespace") or "default"), str(metadata.get("name")))
-            written[vertex] = {**written.get(vertex, {}), **labels}
-    return written
+            by_object[vertex] = {**by_object.get(vertex, {}), **labels}
+    return by_object

@@ -14,7 +14,7 @@ Item = TypeVar("Item")
 Result = TypeVar("Result")
 Nodes = tuple[int, ...]
 SAMPLE_S = 1.0  # CPU time spent in this process to estimate the remaining work
-BATCH_S = 5.0  # least work that repays starting a worker and sending it the state
+BATCH_S = 5.0  # minimum work that justifies starting a worker and sending it the state
 _HAS_WORKERS = ContextVar("has_workers", default=True)
 
 
@@ -55,7 +55,7 @@ def cpu_count() -> int:
 def for_each_loss(
     function: Callable[[Item], Result], failures: Sequence[Item], subject: str = "node failures"
 ) -> list[Result]:
-    """Collect ``parallel_map`` over *failures*, reporting progress as *subject*."""
+    """Return ``function(failure)`` for each of *failures*, in parallel if that pays. Report progress as *subject*."""
     results: list[Result] = []
     with step(SIMULATE, subject, lambda: len(results) / max(1, len(failures))):
         for result in parallel_map(function, failures):
@@ -64,15 +64,16 @@ def for_each_loss(
 
 
 def _map_adaptively(function: Callable[[Item], Result], items: Sequence[Item]) -> Generator[Result, None, None]:
+    """Time the first calls in this process, then hand the rest to workers if enough work remains."""
     yield from map(function, items[:1])  # not timed, since it fills the shared caches
     began_s = time.thread_time()
     for timed, item in enumerate(items[1:], 1):
         yield function(item)
         spent_s, remaining = time.thread_time() - began_s, items[timed + 1 :]
-        count = min(len(remaining), int(spent_s / timed * len(remaining) / BATCH_S))
-        if spent_s >= SAMPLE_S and count > 1 and _HAS_WORKERS.get():
-            workers = min(cpu_count(), count)
-            size = math.ceil(len(remaining) / (count - count % workers))
+        batch_count = min(len(remaining), int(spent_s / timed * len(remaining) / BATCH_S))
+        if spent_s >= SAMPLE_S and batch_count > 1 and _HAS_WORKERS.get():
+            workers = min(cpu_count(), batch_count)
+            size = math.ceil(len(remaining) / (batch_count - batch_count % workers))
             batches = [remaining[first : first + size] for first in range(0, len(remaining), size)]
             for results in parallel_map(partial(_map_batch, function), batches, workers):
                 yield from results

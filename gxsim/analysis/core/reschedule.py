@@ -1,6 +1,8 @@
-"""Predict where the pods of failed or drained nodes go, with the scheduler but without the simulation's clock.
+"""Reschedule the pods of failed or drained nodes, using the scheduler but not the simulation's clock.
 
-Admission, the retry limits of Jobs and the health of the control plane are not considered.
+``is_reschedulable`` tells whether a pod gets a replacement, and ``simulate_rescheduling`` where the replacements go.
+Admission, the retry limits of Jobs and the health of the control plane are not considered. For PDBs, see
+``pdb_eviction``.
 """
 
 import heapq
@@ -36,7 +38,7 @@ from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.nodes import capacity
 from gxsim.simulation.results.pod_reasons import owner_blocker, volume_blocker
 
-MOST_LOSSES = 64  # of the many ways to lose nodes, those looked at when there are more
+MOST_LOSSES = 64  # default cap on the node failures that a capacity check tries
 HEADROOM = TableSchema(
     "headroom",
     "How the pods of each node are rescheduled if that node fails",
@@ -172,7 +174,7 @@ def simulate_rescheduling(
 
 
 class _Rescheduler:
-    """Evicts pods and schedules their replacements, changing the state in place."""
+    """Evict pods and schedule their replacements, changing the state in place."""
 
     def __init__(self, state: ClusterState, profile: Profile, unreachable: Iterable[int]):
         self._state = state
@@ -215,6 +217,7 @@ class _Rescheduler:
                 has_placed = False
 
     def _schedule_one(self, pod: int) -> bool:
+        """Bind the pod, preempting others if necessary. Return False if it stays Pending."""
         decision = self._framework.decide(pod)
         if nomination := self._framework.preempt(pod, decision):
             for victim in nomination.victims:
@@ -241,6 +244,7 @@ def repels_beyond_node(template: PodTemplate, nodes: NodeTable) -> bool:
 
 
 def _eviction_delay_s(state: ClusterState, pod: int, disruption: Disruption) -> float:
+    """Return how long the pod tolerates the disruption before it is evicted; inf if it never is."""
     if disruption is Disruption.DRAIN or state.pod_node[pod] == PENDING:
         return 0.0
     return toleration_s(state.templates[state.pod_template[pod]].tolerations, [UNREACHABLE])
@@ -265,7 +269,7 @@ def pending_reason(decision: Decision) -> Reason | None:
 
 
 def nodes_out_of_memory(rescheduling: Rescheduling, model: Model) -> list[str] | None:
-    """Return the nodes that receive pods and then use more memory than they have, or None if usage is unknown."""
+    """List the nodes that receive pods and then use more memory than they have; None if usage is unknown."""
     state = rescheduling.state
     if not (model.usage or state.cluster.measured.pods):
         return None
@@ -281,10 +285,10 @@ def nodes_out_of_memory(rescheduling: Rescheduling, model: Model) -> list[str] |
 
 
 def pods_on(state: ClusterState, nodes: Iterable[int]) -> list[int]:
-    """The rows of the active pods on *nodes*."""
-    is_asked = np.zeros(len(state.nodes) + 1, bool)  # the last stands for PENDING
-    is_asked[list(nodes)] = True
-    return np.flatnonzero(state.pod_active & is_asked.take(state.pod_node)).tolist()
+    """Return the rows of the active pods on the given node rows."""
+    is_selected = np.zeros(len(state.nodes) + 1, bool)  # Pending pods index the extra, last entry
+    is_selected[list(nodes)] = True
+    return np.flatnonzero(state.pod_active & is_selected.take(state.pod_node)).tolist()
 
 
 def recreate(state: ClusterState, pod: int) -> int:
@@ -300,9 +304,9 @@ def _create_replacement(state: ClusterState, pod: int) -> int:
 
 
 def losses(state: ClusterState, size: int, most: int = MOST_LOSSES) -> list[tuple[int, ...]]:
-    """Sets of *size* nodes to lose: all of them, or where there are too many the *most* that cost most.
+    """List the sets of *size* node rows to fail, provided that a node remains.
 
-    What a loss costs is the largest share of the cluster's cpu, memory or pods that the nodes offer and hold.
+    If there are more than *limit* sets, return the *limit* whose failure costs the most capacity.
     """
     nodes = np.flatnonzero(state.node_exists).tolist()
     if len(nodes) <= size:
@@ -310,54 +314,64 @@ def losses(state: ClusterState, size: int, most: int = MOST_LOSSES) -> list[tupl
     if math.comb(len(nodes), size) <= most:
         return list(combinations(nodes, size))
     cost = _cost(state)
-    dearest = heapq.nlargest(size + most, nodes, key=lambda node: cost[node])
-    return heapq.nlargest(most, combinations(dearest, size), key=lambda lost: sum(cost[node] for node in lost))
+    costliest = heapq.nlargest(size + most, nodes, key=lambda node: cost[node])
+    return heapq.nlargest(
+        most, combinations(costliest, size), key=lambda node_set: sum(cost[node] for node in node_set)
+    )
 
 
 def _cost(state: ClusterState) -> NDArray[np.float64]:
-    """(nodes,) what the loss of each node takes away and has to be placed elsewhere, as a share of the cluster."""
-    offered = state.allocatable[:, [CPU, MEMORY, PODS]].astype(float)
-    total = np.maximum(offered[state.node_exists].sum(axis=0), 1.0)
-    return ((offered + state.requested[:, [CPU, MEMORY, PODS]]) / total).max(axis=1)
+    """Return each node's allocatable plus requested resources as a share of the cluster.
+
+    The largest of the shares of CPU, memory and pods counts.
+    """
+    allocatable = state.allocatable[:, [CPU, MEMORY, PODS]].astype(float)
+    total = np.maximum(allocatable[state.node_exists].sum(axis=0), 1.0)
+    return ((allocatable + state.requested[:, [CPU, MEMORY, PODS]]) / total).max(axis=1)
 
 
 def node_loss_headroom(state: ClusterState, model: Model | None = None, profile: Profile = DEFAULT_PROFILE) -> Table:
-    """One row per node: what the scheduler does with its pods when that node is gone.
+    """Tabulate how the pods of each node are rescheduled if that node fails.
 
-    Of very many nodes only those that cost most. Shares are the largest request over allocatable on any remaining node.
-    With a *model*, no pod is placed after the loss of a node that takes its control plane.
+    In a large cluster, only the costliest nodes get a row. With a *model*, no pod is placed after a failure that takes
+    down the control plane.
     """
     control_plane = ControlPlaneLosses(state, model) if model else None
 
-    def row_of(lost: Nodes) -> dict[str, Any]:
-        loss = simulate_rescheduling(state, lost, profile, disruption=Disruption.FAILURE)
-        if control_plane and (cause := control_plane.cause(lost)):
-            return _row(replace(loss, state=state, moved=(), pending=())) | {"first_refusal": cause}
-        return _row(loss)
+    def build_row(failed_nodes: Nodes) -> dict[str, Any]:
+        rescheduling = simulate_rescheduling(state, failed_nodes, profile, disruption=Disruption.FAILURE)
+        if control_plane and (cause := control_plane.cause(failed_nodes)):
+            return _row(replace(rescheduling, state=state, moved=(), pending=())) | {"first_refusal": cause}
+        return _row(rescheduling)
 
-    return HEADROOM.table(for_each_loss(row_of, single_losses(state)))
+    return HEADROOM.table(for_each_loss(build_row, single_losses(state)))
 
 
 def single_losses(state: ClusterState) -> list[Nodes]:
-    """The losses of one node that are looked at, in the order of the nodes; also that of the only one."""
+    """List the single-node failures to try, in node order. Unlike ``choose_node_sets``, this includes a sole node."""
     return sorted(losses(state, 1)) or [(node,) for node in range(len(state.nodes)) if state.node_exists[node]]
 
 
-def _row(loss: Rescheduling) -> dict[str, Any]:
-    state = loss.state
-    others = np.ones(len(state.nodes), bool)
-    others[list(loss.nodes)] = False
-    share = 100.0 * state.requested[others][:, [CPU, MEMORY]] / np.maximum(capacity(state)[others, :2], 1)
-    largest = share.max(axis=0) if others.any() else np.zeros(2)
-    first = loss.pending[0] if loss.pending else None
+def _row(rescheduling: Rescheduling) -> dict[str, Any]:
+    """Build the row of the table ``headroom`` for the failure of one node."""
+    state = rescheduling.state
+    remaining = np.ones(len(state.nodes), bool)
+    remaining[list(rescheduling.nodes)] = False
+    requested_percent = (
+        100.0 * state.requested[remaining][:, [CPU, MEMORY]] / np.maximum(capacity(state)[remaining, :2], 1)
+    )
+    largest = requested_percent.max(axis=0) if remaining.any() else np.zeros(2)
+    first_pending = rescheduling.pending[0] if rescheduling.pending else None
     return {
-        "node_lost": state.nodes[loss.nodes[0]].name,
-        "pods": loss.here,
-        "stay_with_node": loss.staying,
-        "to_move": loss.here - loss.staying,
-        "placed": len(loss.moved),
-        "pending": len(loss.pending),
+        "node_lost": state.nodes[rescheduling.nodes[0]].name,
+        "pods": rescheduling.here,
+        "stay_with_node": rescheduling.staying,
+        "to_move": rescheduling.here - rescheduling.staying,
+        "placed": len(rescheduling.moved),
+        "pending": len(rescheduling.pending),
         "largest_cpu_percent": float(largest[0]),
         "largest_memory_percent": float(largest[1]),
-        "first_refusal": f"{state.pod_key(first.pod)}: {pending_reason(first)}" if first else "",
+        "first_refusal": f"{state.pod_key(first_pending.pod)}: {pending_reason(first_pending)}"
+        if first_pending
+        else "",
     }

@@ -26,24 +26,24 @@ class ReschedulePrecheck:
         filters = tuple(name for name in filters_of(profile) if name != PodTopologySpread.name)  # see ``_is_local``
         self._framework = Framework(state, replace(profile, filters=filters, scores={}))
 
-    def all_pods_fit(self, lost: Nodes) -> bool:
+    def all_pods_fit(self, failed_nodes: Nodes) -> bool:
         """Return True if every displaced pod is guaranteed to fit. False is inconclusive."""
-        displaced, hosts = self.count_hosts(lost)
+        displaced, hosts = self.count_hosts(failed_nodes)
         return hosts >= displaced
 
-    def count_hosts(self, lost: Nodes) -> tuple[int, int]:
+    def count_hosts(self, failed_nodes: Nodes) -> tuple[int, int]:
         """Count the displaced pods, and the remaining nodes that surely fit the most demanding of them."""
         state = self._state
-        displaced = [pod for pod in pods_on(state, lost) if is_reschedulable(state, pod, lost)]
+        displaced = [pod for pod in pods_on(state, failed_nodes) if is_reschedulable(state, pod, failed_nodes)]
         if not all(self._is_local(state.templates[state.pod_template[pod]]) for pod in displaced):
             return len(displaced), 0
         remaining = np.ones(len(state.nodes), bool)
-        remaining[list(lost)] = False
+        remaining[list(failed_nodes)] = False
         hosts = (int(np.count_nonzero(self._framework.feasible(pod) & remaining)) for pod in displaced)
         return len(displaced), min(hosts, default=len(state.nodes))
 
     def _is_local(self, template: PodTemplate) -> bool:
-        """Whether a new pod of *template* needs no pod or volume elsewhere, and keeps pods off its own node only."""
+        """Return True if a new pod needs no pod or volume elsewhere, and repels other pods from its own node only."""
         spreads = template.topology_spread_constraints or self._profile.default_spread
         claims = [self._state.storage.claims.get(key) for key in template.claim_keys]
         return not (

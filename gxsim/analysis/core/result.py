@@ -1,4 +1,4 @@
-"""What the answers of all commands have in common: tables by name."""
+"""The base class of every command's result."""
 
 from __future__ import annotations
 
@@ -21,32 +21,32 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """The answer of one command; ``gxsim COMMAND -o json`` prints the same tables, and ``str()`` is its sentences."""
+    """The result of a command. ``tables`` holds what ``-o json`` prints, and ``str()`` returns the text report."""
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        """Every table by its name: those in the fields of the answer, in their order."""
+        """The fields that hold a Table, keyed by table name, in field order."""
         values = (getattr(self, field.name) for field in fields(self))
         return by_name(*(value for value in values if isinstance(value, Table)))
 
     @property
     def notes(self) -> tuple[Note, ...]:
-        """What to know of the input: what is left out, not modelled, without effect, assumed or unknown.
+        """The notes on the input: what is left out, not modelled, without effect, assumed or unknown.
 
-        They are those of ``beginning``, which answers about a cluster have.
+        Empty for results that are not about a cluster.
         """
-        beginning = getattr(self, "beginning", None)
-        return () if beginning is None else beginning.notes
+        summary = getattr(self, "beginning", None)
+        return () if summary is None else summary.notes
 
     def table(self, name: str) -> pandas.DataFrame:
-        """The table *name* as a DataFrame; raises ScenarioError with the nearest name."""
+        """Return the table *name* as a DataFrame. Raise ScenarioError if there is no such table."""
         tables = self.tables
         if name not in tables:
             raise ScenarioError("table", f"there is no table {name!r}; {unknown_name(name, list(tables))}")
         return tables[name].frame()
 
     def plot(self, size: Size = "notebook") -> Figure:
-        """The answer as a picture of the *size* for a "notebook" or a "slide"; raises ScenarioError without one."""
+        """Plot the result, sized for a "notebook" or a "slide". Raise ScenarioError if it has no plot."""
         return render(self).plot(size)
 
     def __str__(self) -> str:
@@ -57,5 +57,5 @@ class Answer:
 
 
 def by_name(*tables: Table) -> dict[str, Table]:
-    """*tables* under their names."""
+    """Index *tables* by name."""
     return {table.name: table for table in tables}

@@ -1,4 +1,9 @@
-"""What manifests beside a snapshot change: applied, and rolled out as far as the controllers of the cluster get."""
+"""Apply manifests to a snapshot and simulate their rollout before the main simulation starts.
+
+Otherwise a failure would coincide with a rollout that the user did not ask about. The regular controllers run until
+nothing has changed for ``progressDeadlineSeconds``, so OnDelete, partitions, Recreate and stuck rollouts need no
+special rules. The outcome becomes a new snapshot.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -52,22 +57,21 @@ Stored = TypeVar("Stored")  # Claim or Volume
 
 APPLIED_S = 1.0
 PROGRESS_DEADLINE_S = 600.0  # progressDeadlineSeconds of a Deployment (pkg/apis/apps/v1/defaults.go)
-SIZED = ("ReplicaSet", "StatefulSet")  # kinds with a number of pods of their own
-JOB_START_S = 120.0  # a younger pod of a CronJob may just be starting when a rollout ends; chosen
-LONGEST_S = 86_400.0  # after which a rollout that still goes on is taken as it is
+SIZED = ("ReplicaSet", "StatefulSet")  # kinds that directly own a fixed number of pods
+JOB_START_S = 120.0  # assumed: a younger CronJob pod may simply be starting when the rollout ends
+LONGEST_S = 86_400.0  # an unfinished rollout is cut off after this time
 
 
 def rolled_out(case: Case) -> Case:
-    """*case* with the cluster as it is when the rollouts of its manifests are over, or are stuck."""
+    """Return *case* with the cluster as it is once the rollouts of its manifests have finished or are stuck."""
     return with_rollout(case)[0]
 
 
 def with_rollout(case: Case, start: Start | None = None) -> "tuple[Case, Rollout | None]":
-    """*case* with the cluster as it is when the rollouts of its manifests are over, or are stuck, and that run.
+    """Roll out the manifests of *case*. Return the resulting Case and the run, or None if no run was needed.
 
-    Only the workloads that change, and those whose pods make room for them or are evicted by a new taint, are taken
-    from the run. All others are as the snapshot has them, at its time. Without changes or nodes there is no run.
-    *start* is that of another run, whose changes were made to the same snapshot.
+    Only workloads that are changed, preempted, evicted or unblocked are taken from the run. All others stay as in the
+    snapshot. Pass the *start* of another rollout on the same snapshot to reuse it.
     """
     cluster = case.cluster
     if not cluster.changes_snapshot:
@@ -77,46 +81,47 @@ def with_rollout(case: Case, start: Start | None = None) -> "tuple[Case, Rollout
         workloads = tuple(replace(workload, live=None, added=False) for workload in cluster.workloads)
         return replace(case, cluster=replace(cluster, workloads=workloads, services=services)), None
     before = start or Start(replace(case, cluster=_before(cluster)))
-    graph_of(before.state, case.model)  # once for all runs from here
-    run = Rollout(case, before)
-    case = run.result()
+    graph_of(before.state, case.model)  # cached for all runs from this state
+    rollout = Rollout(case, before)
+    case = rollout.result()
     cluster = replace(case.cluster, services=services, new_taints={}, shown_namespaces=shown_namespaces(cluster))
     served, ran = frozenset(_served(before.state)), frozenset(_running(before.state))
-    return replace(case, cluster=cluster, served_before=served, ran_before=ran), run
+    return replace(case, cluster=cluster, served_before=served, ran_before=ran), rollout
 
 
 def left_alone(start: Start, until_s: float) -> Timeline:
-    """What becomes of *start* in the time of a rollout if nothing is applied."""
+    """Simulate *start* until *until_s* with nothing applied, as the baseline for a rollout."""
     return _clock(start).run(until_s)
 
 
 def _clock(start: Start) -> Simulation:
-    """A run from *start* in which autoscalers follow no load, as it comes before the clock of a scenario."""
-    state = start.state if start.case.model.populations else start.settled  # which has followed the load
+    """Create a simulation in which HPAs ignore the Model's load, because the Scenario has not begun yet."""
+    # in the settled state, HPAs have already reacted to the load
+    state = start.state if start.case.model.populations else start.settled
     return simulation(start, state.copy(), Streams(start.seed), (), follows_load=False)
 
 
 def _before(cluster: Cluster) -> Cluster:
-    """*cluster* as the snapshot has it, without the changes."""
+    """Return *cluster* as the snapshot shows it, without the changes from manifests."""
     workloads = tuple(workload.live or workload for workload in cluster.workloads if not workload.added)
     services = tuple(service.live or service for service in cluster.services)
     nodes = tuple(
-        replace(node, taints=tuple(taint for taint in node.taints if taint not in new))
-        if (new := cluster.new_taints.get(node.name))
+        replace(node, taints=tuple(taint for taint in node.taints if taint not in new_taints))
+        if (new_taints := cluster.new_taints.get(node.name))
         else node
         for node in cluster.nodes
     )
-    later = {**cluster.later_manifests, "": cluster}  # whose pods may request what nothing else knows
+    later = {**cluster.later_manifests, "": cluster}  # the new pods may request resources that nothing else mentions
     return replace(cluster, workloads=workloads, services=services, nodes=nodes, later_manifests=later)
 
 
 def begins_at(state: ClusterState, cluster: Cluster) -> bool:
-    """Whether *cluster* has a rollout that begins with *state*, as it does where it only edits workloads."""
+    """Return True if *cluster* has a rollout that can start from *state*, as when it only edits workloads."""
     return cluster.changes_snapshot and starts_alike(state, _before(cluster))
 
 
 def _leaving(state: ClusterState, taints: Mapping[int, Sequence[Taint]]) -> dict[int, float]:
-    """After how long which pods leave the nodes that get *taints*."""
+    """Map each pod that the new *taints* (by node row) evict to its toleration in seconds."""
     pods = np.flatnonzero(state.pod_active & ~state.pod_static & np.isin(state.pod_node, [*taints])).tolist()
     waits_s = {
         pod: toleration_s(state.templates[state.pod_template[pod]].tolerations, taints[int(state.pod_node[pod])])
@@ -126,38 +131,38 @@ def _leaving(state: ClusterState, taints: Mapping[int, Sequence[Taint]]) -> dict
 
 
 def _lacking(state: ClusterState) -> set[int]:
-    """The rows of workloads with pods that do not run, of which some do not exist, or in the midst of a rollout."""
+    """Return the owner rows of workloads that have missing or non-running pods, or are in the middle of a rollout."""
     waiting = roots(state)[state.pod_active & ~state.pod_running].tolist()
-    have = Counter(state.pod_owner[state.pod_active].tolist())
+    pod_counts = Counter(state.pod_owner[state.pod_active].tolist())
     short = [
         top_owner(state, row)
         for row, owner in enumerate(state.owners)
-        if owner.kind in SIZED and owner.replicas > have[row]
+        if owner.kind in SIZED and owner.replicas > pod_counts[row]
     ]
-    rolling = [row for row, sets in _sets(state).items() if sets > 1]
+    rolling = [row for row, count in _sets(state).items() if count > 1]
     return {*waiting, *short, *rolling, *_refused_sets(state)} - {NO_OWNER}
 
 
 def _refused_sets(state: ClusterState) -> dict[int, str]:
-    """Why Deployments, by their rows, lack the ReplicaSet of their template, where a quota has refused it."""
+    """Map the row of each Deployment whose new ReplicaSet a quota rejected to the reason."""
     denials = {event.name: event.denial for event in state.events if event.reason == SET_REFUSED}
-    made = {(owner.namespace, owner.name) for owner in state.owners if denials and owner.kind == "ReplicaSet"}
+    existing = {(owner.namespace, owner.name) for owner in state.owners if denials and owner.kind == "ReplicaSet"}
     return {
         row: denial.problem
         for row, owner in enumerate(state.owners)
         if owner.kind == "Deployment"
         and (denial := denials.get(owner.key))
-        and (owner.namespace, denial.name) not in made
+        and (owner.namespace, denial.name) not in existing
     }
 
 
 def _sets(state: ClusterState) -> Counter[int]:
-    """How many ReplicaSets with replicas each Deployment has, by its row."""
+    """Count the ReplicaSets with replicas, by the row of their Deployment."""
     return Counter(owner.parent for owner in state.owners if owner.kind == "ReplicaSet" and owner.replicas)
 
 
 def _children(state: ClusterState) -> defaultdict[int, list[int]]:
-    """The rows of owners by the row of their parent."""
+    """Group owner rows by the row of their parent."""
     children = defaultdict[int, list[int]](list)
     for row, owner in enumerate(state.owners):
         children[owner.parent].append(row)
@@ -165,7 +170,7 @@ def _children(state: ClusterState) -> defaultdict[int, list[int]]:
 
 
 def _by_root(pods: Sequence[int], root: NDArray[np.int64]) -> defaultdict[int, list[int]]:
-    """*pods* by their topmost owner."""
+    """Group *pods* by their top-level owner."""
     grouped = defaultdict[int, list[int]](list)
     for pod in pods:
         grouped[int(root[pod])].append(pod)
@@ -173,31 +178,31 @@ def _by_root(pods: Sequence[int], root: NDArray[np.int64]) -> defaultdict[int, l
 
 
 def _refusals(state: ClusterState) -> dict[int, str]:
-    """Why the cluster refuses pods that workloads lack, by the rows of these and of their ReplicaSets or Jobs."""
+    """Map each owner row that lacks pods because of admission, and its parent, to the reason."""
     denials = {(event.kind, event.name): event.denial for event in state.events if event.reason == "FailedCreate"}
-    have, problems = Counter(state.pod_owner[state.pod_active].tolist()), _refused_sets(state)
+    pod_counts, problems = Counter(state.pod_owner[state.pod_active].tolist()), _refused_sets(state)
     for row, owner in enumerate(state.owners):
         denial = denials.get((owner.kind, owner.key))
-        if denial and not owner.deleted and owner.replicas > have[row]:
+        if denial and not owner.deleted and owner.replicas > pod_counts[row]:
             problems.setdefault(row, denial.problem)
             problems.setdefault(owner.parent, denial.problem)
     return problems
 
 
 def _served(state: ClusterState) -> set[str]:
-    """The Services that have a ready endpoint."""
+    """Return the keys of the Services that have a ready endpoint."""
     names = {service.key for service in state.cluster.services}
     return names.difference(unready_services(state))
 
 
 def _running(state: ClusterState) -> set[str]:
-    """The workloads that have a ready pod."""
+    """Return the keys of the workloads that have a ready pod."""
     rows = np.unique(roots(state)[state.pod_active & state.pod_ready]).tolist()
     return {state.owners[row].key for row in rows if row != NO_OWNER}
 
 
 class Rollout:
-    """One run from *start* in which all manifests are applied at once.
+    """A simulation that applies all manifests of *case* at once. It runs when the object is constructed.
 
     The nodes named in *removed* are cordoned, then drained and deleted in turn. Pods that block a drain are deleted
     when it times out.
@@ -215,7 +220,7 @@ class Rollout:
             if owner.parent == NO_OWNER and id(owner.workload) in manifests
         }
         self.added = [workload for workload in self.cluster.workloads if workload.added]
-        self._first_daemons = {  # which the start has made for new nodes
+        self._first_daemons = {  # created for new nodes as part of the initial state
             pod
             for pod in range(len(self.cluster.pods), len(self.state.pod_names))
             if kind_of(self.state, pod) == "DaemonSet" and self.state.pod_node[pod] != PENDING
@@ -223,8 +228,10 @@ class Rollout:
         self.lacking = _lacking(self.state)
         self.progress_before = self._progress()
         deadlines_s = [workload.progress_deadline_s for workload in (*self.changed.values(), *self.added)]
-        new = self.cluster.new_taints
-        self.taints = {row: new[node.name] for row, node in enumerate(self.state.nodes) if node.name in new}
+        new_taints = self.cluster.new_taints
+        self.taints = {
+            row: new_taints[node.name] for row, node in enumerate(self.state.nodes) if node.name in new_taints
+        }
         self._removed = [self.state.node_index[name] for name in removed]
         self.leaving = _leaving(self.state, self.taints) | dict.fromkeys(pods_on(self.state, self._removed), 0.0)
         self._unready_before = set(roots(self.state)[self.state.pod_active & ~self.state.pod_ready].tolist())
@@ -234,20 +241,22 @@ class Rollout:
         run.at(APPLIED_S, lambda _: self._apply())
         self.drains = Upgrade(run=run, batches=[[node] for node in self._removed], removes=True)
         self.drains.begin(APPLIED_S)
-        old = np.flatnonzero(np.isin(roots(self.state), [*self.changed]) & self.state.pod_active)
-        replaced = (lambda: 1 - float(self.state.pod_exists[old].mean())) if len(old) else None
-        with step(SIMULATE, "rollouts", replaced):
+        old_pods = np.flatnonzero(np.isin(roots(self.state), [*self.changed]) & self.state.pod_active)
+        share_replaced = (lambda: 1 - float(self.state.pod_exists[old_pods].mean())) if len(old_pods) else None
+        with step(SIMULATE, "rollouts", share_replaced):
             self.timeline = run.run(LONGEST_S * (1 + len(removed)), is_over=self._is_still)
         self.end_s = self.timeline.horizon_s
 
     @property
     def took_s(self) -> float:
-        """How long after the manifests were applied the last pod of theirs got ready or was gone."""
-        is_own = np.isin(roots(self.state), [*self.changed])
-        changes = (self.timeline.changes(name) for name in ("pod_ready", "pod_exists"))
-        return max(float(one.times_s[is_own[one.rows]].max(initial=APPLIED_S)) for one in changes) - APPLIED_S
+        """The time from applying the manifests until the last of their pods became ready or was deleted."""
+        is_changed = np.isin(roots(self.state), [*self.changed])
+        histories = (self.timeline.changes(name) for name in ("pod_ready", "pod_exists"))
+        last_s = max(float(changes.times_s[is_changed[changes.rows]].max(initial=APPLIED_S)) for changes in histories)
+        return last_s - APPLIED_S
 
     def _apply(self) -> None:
+        """Apply all changes to the running simulation: Services, taints, cordons and workloads."""
         services = tuple(replace(service, live=None) for service in self.cluster.services if service.live)
         store_objects(self.state, Cluster(services=services))
         for node, taints in self.taints.items():
@@ -262,66 +271,72 @@ class Rollout:
         for workload in self.added:
             self.changed[self.state.own(Owner.of(workload, created_s=APPLIED_S))] = workload
 
-    def _recognise_old_set(self, row: int, sets: Sequence[int]) -> None:
-        """Give an old one of the *sets* of the Deployment in *row* its new template, if that is what its pods came of.
+    def _recognise_old_set(self, row: int, replica_sets: Sequence[int]) -> None:
+        """Match an old ReplicaSet of the Deployment in *row* to its new template, so that a rollback keeps its pods.
 
-        So a rollback keeps them. Where the snapshot has the ReplicaSet, its own template tells.
+        This applies only to ReplicaSets that were inferred from pods. One that is in the snapshot has its own template.
         """
         deployment = self.state.owners[row]
-        for owner in (self.state.owners[index] for index in sets):
+        for owner in (self.state.owners[index] for index in replica_sets):
             is_old = owner.revision_name != deployment.revision_name
             if is_old and owner.workload.kind != owner.kind and deployment.template.runs_like(owner.template):
                 labels = {**deployment.template.labels, HASH_LABEL: owner.template.labels[HASH_LABEL]}
                 owner.template = replace(deployment.template, labels=labels)
 
     def _is_still(self, now: float) -> bool:
-        """Whether no pod of the changed workloads has come, gone or changed its readiness within their deadlines."""
+        """Return True once no watched pod has appeared, disappeared or changed readiness for a whole deadline."""
         watched = (*self.changed, *self.lacking, *self.evicted)
         pods = np.isin(roots(self.state), [row for row in watched if not self._is_cron_job(row)])
-        shown = np.flatnonzero(pods & self.state.pod_exists), np.flatnonzero(pods & self.state.pod_ready)
-        seen = b"/".join(rows.tobytes() for rows in shown)
-        if seen != self._last[0] or self.drains.over_s is None:
-            self._last = seen, now
+        observed = np.flatnonzero(pods & self.state.pod_exists), np.flatnonzero(pods & self.state.pod_ready)
+        fingerprint = b"/".join(rows.tobytes() for rows in observed)
+        if fingerprint != self._last[0] or self.drains.over_s is None:
+            self._last = fingerprint, now
         return now > self._last[1] + self.longest_s
 
     def _is_cron_job(self, row: int) -> bool:
-        """Whether the pods of that owner come by a schedule: a rollout does not wait for them, nor leave any."""
+        """Return True if the owner row is a CronJob. A rollout neither waits for its pods nor keeps new ones."""
         return row != NO_OWNER and self.state.owners[row].kind == "CronJob"
 
-    # ---- the cluster afterwards ---------------------------------------------------------------------------------
+    # ---- The cluster after the rollout ----
 
     def result(self) -> Case:
-        """The case that goes on from here."""
+        """Build the Case that describes the cluster after the rollout, with a note on each change."""
         root = roots(self.state)
         preempted = self._preempted(root)
-        moved = np.isin(root, [*self.changed, *preempted, *self.evicted, *self._completed])
-        there = self.state.pod_exists & ~self.state.pod_terminating
+        is_affected = np.isin(root, [*self.changed, *preempted, *self.evicted, *self._completed])
+        is_present = self.state.pod_exists & ~self.state.pod_terminating
         is_on_removed_node = np.isin(self.state.pod_node, self._removed)
-        there &= ~is_on_removed_node
-        old = self.cluster.pods
-        bare = root == NO_OWNER
+        is_present &= ~is_on_removed_node
+        old_pods = self.cluster.pods
+        is_bare = root == NO_OWNER
         remaining_pods = [
-            self._started(row) if moved[row] or bare[row] else pod
-            for row, pod in enumerate(old)
-            if there[row]
-            or not (moved[row] or row in self.leaving or is_on_removed_node[row] or self._is_preempted(row))
+            self._started(row) if is_affected[row] or is_bare[row] else pod
+            for row, pod in enumerate(old_pods)
+            if is_present[row]
+            or not (is_affected[row] or row in self.leaving or is_on_removed_node[row] or self._is_preempted(row))
         ]
-        made = [row for row in range(len(old), len(there)) if (moved[row] or row in self._first_daemons) and there[row]]
-        made = [row for row in made if not self._is_cron_job(int(root[row]))]
-        gone = [row for row in range(len(old)) if moved[row] and not there[row]]
+        created = [
+            row
+            for row in range(len(old_pods), len(is_present))
+            if (is_affected[row] or row in self._first_daemons) and is_present[row]
+        ]
+        created = [row for row in created if not self._is_cron_job(int(root[row]))]
+        deleted = [row for row in range(len(old_pods)) if is_affected[row] and not is_present[row]]
         claims, volumes = self._storage()
-        places = {workload.full_key: place for place, workload in enumerate(self.cluster.workloads)}
+        positions = {workload.full_key: position for position, workload in enumerate(self.cluster.workloads)}
         cluster = replace(
             self.cluster,
-            workloads=tuple(sorted(self._workloads(), key=lambda one: places.get(one.full_key, len(places)))),
+            workloads=tuple(
+                sorted(self._workloads(), key=lambda workload: positions.get(workload.full_key, len(positions)))
+            ),
             nodes=tuple(node for row, node in enumerate(self.cluster.nodes) if row not in self._removed),
-            pods=(*remaining_pods, *self._pods(made, gone, root)),
+            pods=(*remaining_pods, *self._pods(created, deleted, root)),
             claims=tuple(claims),
             volumes=tuple(volumes),
         )
-        made_by, gone_by = _by_root(made, root), _by_root(gone, root)
+        created_by_owner, deleted_by_owner = _by_root(created, root), _by_root(deleted, root)
         notes = [
-            *(self._note(row, root, made_by[row], gone_by[row]) for row in self.changed),
+            *(self._note(row, root, created_by_owner[row], deleted_by_owner[row]) for row in self.changed),
             *map(_service_note, (service for service in self.cluster.services if service.live)),
             *map(self._taint_note, self.taints),
             *(self._preemption(row, count) for row, count in preempted.items()),
@@ -329,7 +344,7 @@ class Rollout:
         return replace(self.case, cluster=cluster, notes=(*self.case.notes, *notes))
 
     def _storage(self) -> tuple[list[Claim], list[Volume]]:
-        """The claims and volumes, with what the start bound to volumes of the input, and without what it assumed."""
+        """Return the PVCs and PVs after the run. Keep bindings to the input's PVs, and drop assumed objects."""
         before, after = self.storage_before, self.state.storage
         names = {volume.name for volume in self.cluster.volumes}
         volumes = {volume.name: after.volumes.get(volume.name, volume) for volume in self.cluster.volumes}
@@ -340,7 +355,7 @@ class Rollout:
         return _stored(claims, before.claims, after.claims), _stored(volumes, before.volumes, after.volumes)
 
     def _preempted(self, root: NDArray[np.int64]) -> Counter[int]:
-        """How many pods of other workloads, by the row of these, made room for those of the manifests."""
+        """Count the preempted pods of unchanged workloads, by owner row."""
         pods = [pod for pod in range(len(self.cluster.pods)) if self._is_preempted(pod)]
         return Counter(int(root[pod]) for pod in pods if root[pod] != NO_OWNER and root[pod] not in self.changed)
 
@@ -352,20 +367,20 @@ class Rollout:
         return frozenset(event.name for event in self.state.events if event.reason == "Preempted")
 
     def _progress(self) -> dict[int, tuple[int, int, int]]:
-        """Of each workload that lacked pods: how many are ready, how many exist, and the less the more ReplicaSets."""
+        """Measure each incomplete workload as (ready pods, active pods, -ReplicaSets). Larger is further along."""
         root, active, sets = roots(self.state), self.state.pod_active, _sets(self.state)
         ready, pods = (Counter(root[mask].tolist()) for mask in (active & self.state.pod_ready, active))
         return {row: (ready[row], pods[row], -sets[row]) for row in self.lacking}
 
     @cached_property
     def _completed(self) -> list[int]:
-        """The other workloads that lacked pods before and have got further, as the change makes room or admits them."""
+        """The rows of unchanged, incomplete workloads that progressed because the change freed capacity or quota."""
         progress = self._progress()
-        further = (row for row in sorted(self.lacking) if any(map(gt, progress[row], self.progress_before[row])))
-        return [row for row in further if row not in self.changed]
+        advanced = (row for row in sorted(self.lacking) if any(map(gt, progress[row], self.progress_before[row])))
+        return [row for row in advanced if row not in self.changed]
 
     def _workloads(self) -> Iterator[Workload]:
-        """All workloads, with the ReplicaSets that the rollouts left."""
+        """Yield all workloads as they are after the run, including the ReplicaSets that the rollouts left."""
         rolled = {*self.changed, *(row for row in self._completed if self.state.owners[row].kind == "Deployment")}
         replica_sets = {id(owner.workload) for owner in self.state.owners if owner.parent in rolled}
         for workload in self.cluster.workloads:
@@ -374,7 +389,7 @@ class Rollout:
         for row, workload in self.changed.items():
             owner = self.state.owners[row]
             if _is_update(workload):
-                workload = replace(workload, was_available=False)  # that was the old template
+                workload = replace(workload, was_available=False)  # it described the old template
             if workload.added:
                 workload = replace(workload, added=False, created_unix_s=self._unix_s(owner.created_s))
             if owner.kind not in ("StatefulSet", "DaemonSet"):
@@ -388,12 +403,13 @@ class Rollout:
                 yield self._replica_set(owner)
 
     def _revisions(self, row: int) -> set[str]:
+        """Return the revision labels of the active pods of the owner in *row*."""
         state = self.state
         pods = np.flatnonzero((state.pod_owner == row) & state.pod_active)
         return {state.templates[index].labels.get(REVISION_LABEL, "") for index in state.pod_template[pods]}
 
     def _replica_set(self, owner: Owner) -> Workload:
-        """A ReplicaSet as the API holds it: one of the snapshot with its replicas, or a new one."""
+        """Convert a simulated ReplicaSet to a Workload, updating the snapshot's object if there is one."""
         if owner.workload.kind == owner.kind:
             return replace(owner.workload, replicas=owner.replicas)
         parent = self.state.owners[owner.parent]
@@ -410,26 +426,26 @@ class Rollout:
         )
 
     def _started(self, row: int) -> Pod:
-        """The pod of the snapshot in *row*, as it is now if it could not start before."""
+        """Return the snapshot's pod in *row*, updated if it was Pending and has become ready during the run."""
         pod, node = self.cluster.pods[row], int(self.state.pod_node[row])
-        waited = pod.phase == PHASES[PHASE_PENDING] and not pod.ready
-        return self._pod(row, {}) if waited and node != PENDING and self.state.pod_ready[row] else pod
+        was_pending = pod.phase == PHASES[PHASE_PENDING] and not pod.ready
+        return self._pod(row, {}) if was_pending and node != PENDING and self.state.pod_ready[row] else pod
 
-    # ---- pods ---------------------------------------------------------------------------------------------------
+    # ---- Pods ----
 
-    def _pods(self, made: Sequence[int], gone: Sequence[int], root: NDArray[np.int64]) -> Iterator[Pod]:
-        """The new pods, with the labels that something set on those before them, such as ``role=primary``."""
+    def _pods(self, created: Sequence[int], deleted: Sequence[int], root: NDArray[np.int64]) -> Iterator[Pod]:
+        """Yield the *created* pods. Each inherits run-time labels, such as ``role=primary``, from a *deleted* one."""
         labels: dict[tuple[int, int], list[Mapping[str, str]]] = {}
-        for row in gone:
+        for row in deleted:
             labels.setdefault((int(root[row]), int(self.state.pod_ordinal[row])), []).append(
                 self._set_labels(row, int(root[row]))
             )
-        for row in made:
-            before = labels.get((int(root[row]), int(self.state.pod_ordinal[row])))
-            yield self._pod(row, before.pop(0) if before else {})
+        for row in created:
+            inherited = labels.get((int(root[row]), int(self.state.pod_ordinal[row])))
+            yield self._pod(row, inherited.pop(0) if inherited else {})
 
     def _set_labels(self, row: int, root: int) -> dict[str, str]:
-        """Labels of a pod of the snapshot, of the workload in row *root*, that its template lacks."""
+        """Return the labels that the snapshot's pod in *row* has beyond the template of the workload in row *root*."""
         pod, owner = self.cluster.pods[row], self.state.owners[int(self.state.pod_owner[row])]
         live = self.changed[root].live if root in self.changed else None
         template = (live or owner.workload).template
@@ -440,6 +456,7 @@ class Rollout:
         }
 
     def _pod(self, row: int, labels: Mapping[str, str]) -> Pod:
+        """Convert the simulated pod in *row* to a snapshot Pod, adding *labels*."""
         state = self.state
         node, index = int(state.pod_node[row]), int(state.pod_owner[row])
         owner = None if index == NO_OWNER else state.owners[index]
@@ -467,14 +484,14 @@ class Rollout:
         )
 
     def _unix_s(self, time_s: float) -> float | None:
-        """A time of the run, so many seconds before the snapshot as it was before the run's end."""
+        """Convert simulation time to Unix time, so that the run ends when the snapshot was taken. NaN gives None."""
         taken_s = self.cluster.taken_unix_s
         return None if taken_s is None or time_s != time_s else taken_s + time_s - self.end_s
 
-    # ---- what a reader has to know ------------------------------------------------------------------------------
+    # ---- Findings and notes ----
 
     def preempted(self) -> Counter[str]:
-        """How many pods made room for others, by their workload, or by themselves if they have none."""
+        """Count the preempted pods by workload, or by pod for bare pods. Keys have the form ``Kind namespace/name``."""
         root, names = roots(self.state), Counter[str]()
         for pod in filter(self._is_preempted, range(len(self.cluster.pods))):
             owner = self.state.owners[root[pod]] if root[pod] != NO_OWNER else None
@@ -482,10 +499,9 @@ class Rollout:
         return names
 
     def unready(self) -> Iterator[tuple[Owner, int, bool, Reason | str]]:
-        """Workloads with new pods that are not ready in the end, or that the cluster refuses.
+        """Yield the workloads whose new pods are rejected, or not ready at the end.
 
-        Each with the number of these pods, whether that keeps its rollout from going on, and who refuses them or
-        holds their volume, what is wrong with their template, or that they run out of memory.
+        Each tuple holds the owner, the number of unready pods, whether they stall a rollout, and the reason if known.
         """
         first_new = len(self.cluster.pods)
         waiting = self.state.pod_active & ~self.state.pod_ready
@@ -493,38 +509,45 @@ class Rollout:
         not_starting = self.evicted.intersection(root[waiting & (self.state.pod_node != PENDING)].tolist())
         others = [*self._completed, *sorted(not_starting.difference(self._unready_before, self.changed))]
         for row, workload in (self.changed | {row: self.state.owners[row].workload for row in others}).items():
-            refusal, pods = self._refused.get(row, ""), np.flatnonzero(waiting & (root == row)).tolist()
+            rejection, pods = self._refused.get(row, ""), np.flatnonzero(waiting & (root == row)).tolist()
             if is_cron_job := self._is_cron_job(row):
                 pods = [pod for pod in pods if self.state.pod_created_s[pod] < self.end_s - JOB_START_S]
-            if pods or refusal:
-                why: Reason | str = refusal or workload.template.why_never_ready
+            if pods or rejection:
+                why: Reason | str = rejection or workload.template.why_never_ready
                 why = why or self._unattached(pods) or self._out_of_memory(row, root)
                 why = why or (self._unscheduled(pods) if is_cron_job else "")
                 yield self.state.owners[row], len(pods), _is_update(workload) and not is_cron_job, why
 
     def held_back(self) -> Iterator[tuple[Owner, str]]:
-        """Workloads with a changed template whose controllers replace no pod, or not all, and why."""
+        """Yield each workload whose update strategy keeps pods on the old template, with the reason."""
         for row, workload in self.changed.items():
             if _is_update(workload) and (why := _holds_back(workload)):
                 yield self.state.owners[row], why
 
-    def _note(self, row: int, root: NDArray[np.int64], own: Sequence[int], gone: Sequence[int]) -> Note:
-        """What the manifest changed, and how far its rollout got; *own* are its new pods, *gone* those that ended."""
+    def _note(self, row: int, root: NDArray[np.int64], created: Sequence[int], deleted: Sequence[int]) -> Note:
+        """Describe what a manifest changed in the workload in *row*, and how far its rollout got."""
         workload, live = self.changed[row], self.changed[row].live
-        unready = sum(not self.state.pod_ready[pod] for pod in own)
-        why = self._unattached(own)
-        lacking = f", {unready} not ready{' as ' if why else ''}{why}" if unready else ""
+        unready_text = ""
+        if unready := sum(not self.state.pod_ready[pod] for pod in created):
+            unready_text = f", {unready} not ready"
+            if why := self._unattached(created):
+                unready_text += f" as {why}"
         if live is None:
-            reason = f"a manifest adds it: {counted(len(own), 'pod')}{lacking}"
+            reason = f"a manifest adds it: {counted(len(created), 'pod')}{unready_text}"
         elif live.template is workload.template:
-            reason = f"a manifest scales it from {counted(live.replicas, 'pod')} to {workload.replicas}{lacking}"
+            reason = f"a manifest scales it from {counted(live.replicas, 'pod')} to {workload.replicas}{unready_text}"
         else:
-            scaled = f" and scales it from {counted(live.replicas, 'pod')} to {workload.replicas}"
-            reason = f"a manifest changes its pod template{scaled if live.replicas != workload.replicas else ''}"
-            stuck = f"{lacking}: the rollout is stuck" if unready else ""
-            reason += f": {counted(len(own), 'new pod')}{stuck}" if own else self._without_new_pods(row, root, gone)
-        if refusal := self._refused.get(row, ""):
-            reason += f"; new pods are rejected: {refusal}"
+            reason = "a manifest changes its pod template"
+            if live.replicas != workload.replicas:
+                reason += f" and scales it from {counted(live.replicas, 'pod')} to {workload.replicas}"
+            if not created:
+                reason += self._without_new_pods(row, root, deleted)
+            else:
+                reason += f": {counted(len(created), 'new pod')}"
+                if unready:
+                    reason += f"{unready_text}: the rollout is stuck"
+        if rejection := self._refused.get(row, ""):
+            reason += f"; new pods are rejected: {rejection}"
         code = NoteCode.MANIFEST_ADDS if live is None else NoteCode.MANIFEST_CHANGES
         return Note(
             category=ASSUMED,
@@ -534,25 +557,25 @@ class Rollout:
             code=code,
         )
 
-    def _without_new_pods(self, row: int, root: NDArray[np.int64], gone: Sequence[int]) -> str:
-        """Why a changed pod template has led to no new pod, where one was to be expected."""
+    def _without_new_pods(self, row: int, root: NDArray[np.int64], deleted: Sequence[int]) -> str:
+        """Return a clause on why a changed template produced no new pod; empty if none was expected."""
         if not self.changed[row].replicas and self.changed[row].kind != "DaemonSet":
             return ""
-        ended = len(gone)
         active = np.flatnonzero(self.state.pod_active & (root == row)).tolist()
         if len(active) >= self.changed[row].replicas:
             updated = any(self.state.pod_owner[pod] != row and self._is_updated(pod) for pod in active)
             return "; its pods have it already" if updated else "; no pod is replaced yet"
-        return (
-            f"; {counted(ended, 'pod')} terminated, and no node fits new ones" if ended else "; no pod is replaced yet"
-        )
+        if deleted:
+            return f"; {counted(len(deleted), 'pod')} terminated, and no node fits new ones"
+        return "; no pod is replaced yet"
 
     def _is_updated(self, pod: int) -> bool:
-        """Whether the ReplicaSet of *pod* is the one that its Deployment wants now."""
+        """Return True if the pod's ReplicaSet has the current template of its Deployment."""
         owner = self.state.owners[int(self.state.pod_owner[pod])]
         return owner.parent != NO_OWNER and owner.template.runs_like(self.state.owners[owner.parent].template)
 
     def _taint_note(self, node: int) -> Note:
+        """Describe how many pods the new NoExecute taint on *node* evicts."""
         name = self.state.nodes[node].name
         pods = sum(pod < len(self.cluster.pods) and self.cluster.pods[pod].node_name == name for pod in self.leaving)
         reason = f"a manifest gives it a NoExecute taint, which evicts {counted(pods, 'pod')}"
@@ -571,19 +594,19 @@ class Rollout:
         return Note(category=ASSUMED, subject=f"{owner.kind} {owner.key}", reason=reason)
 
     def _unattached(self, pods: Sequence[int]) -> str:
-        """That a volume keeps some of *pods* from starting; empty where none does."""
+        """Describe the attach or mount failure that keeps one of *pods* from starting; empty if there is none."""
         events = self._events_of(pod for pod in pods if not self.state.pod_running[pod])
         if any(event.reason == "FailedAttachVolume" for event in events):
             return "its volume is attached to another node"
         return next((event.message for event in events if event.reason == "FailedMount"), "")
 
     def _unscheduled(self, pods: Sequence[int]) -> Reason | str:
-        """Why the scheduler last found no node for one of *pods*."""
+        """Return the scheduler's latest reason for leaving one of *pods* Pending; empty if there is none."""
         events = self._events_of(pod for pod in pods if self.state.pod_node[pod] == PENDING)
         return next((Reason.unschedulable(event.fit_error) for event in reversed(events) if event.fit_error), "")
 
     def _out_of_memory(self, row: int, root: NDArray[np.int64]) -> str:
-        """How a lack of memory last ended a new pod of the workload in *row*; empty where it ended none."""
+        """Describe the last OOM kill or memory eviction of a new pod of the workload in *row*; empty if none."""
         pods = (pod for pod in np.flatnonzero(root == row).tolist() if pod >= len(self.cluster.pods))
         for event in reversed(self._events_of(pods)):
             if event.reason == "OOMKilling" or (event.reason, event.resource) == ("Evicted", "memory"):
@@ -591,7 +614,7 @@ class Rollout:
         return ""
 
     def _events_of(self, pods: Iterable[int]) -> list[Event]:
-        """The Events with the names of *pods*, in their order."""
+        """Return the Events about *pods*, in chronological order."""
         rows = {row for pod in pods for row in self._event_rows.get(self.state.pod_key(pod), ())}
         return [self.state.events[row] for row in sorted(rows)]
 
@@ -608,12 +631,12 @@ class Rollout:
 
 
 def _is_update(workload: Workload) -> bool:
-    """Whether a manifest changes the pod template of *workload*."""
+    """Return True if a manifest changes the pod template of *workload*."""
     return workload.live is not None and workload.live.template is not workload.template
 
 
 def _holds_back(workload: Workload) -> str:
-    """What keeps the controller of *workload* from replacing pods of an older template; empty: nothing does."""
+    """Explain why the controller leaves pods on an older template; empty if it replaces them all."""
     if workload.paused:
         return "it is paused"
     if workload.update_strategy == "OnDelete":
@@ -626,7 +649,10 @@ def _service_note(service: Service) -> Note:
     return Note(category=ASSUMED, subject=subject, reason=reason, source=service.source, code=NoteCode.MANIFEST_CHANGES)
 
 
-def _stored(stored: Mapping[str, Stored], before: Mapping[str, Stored], after: Mapping[str, Stored]) -> list[Stored]:
-    """The *stored* claims or volumes with what a run changed of *before*, and without what its start assumed."""
+def _stored(original: Mapping[str, Stored], before: Mapping[str, Stored], after: Mapping[str, Stored]) -> list[Stored]:
+    """Apply the run's changes, from *before* to *after*, to the *original* PVCs or PVs.
+
+    Objects that the initial state merely assumed are left out.
+    """
     changed: dict[str, Stored] = {key: obj for key, obj in after.items() if obj is not before.get(key)}
-    return [*(obj for key, obj in stored.items() if key in after and key not in changed), *changed.values()]
+    return [*(obj for key, obj in original.items() if key in after and key not in changed), *changed.values()]

@@ -1,4 +1,8 @@
-"""One start and any number of futures of it, each with what fails in it."""
+"""Simulate failures from a shared initial state.
+
+``SimulationStart`` builds that state once. ``simulate_failures`` copies it for each ``RunSpec`` and yields a
+``CompletedRun``, whose Timeline is the source of every result table.
+"""
 
 import math
 from collections.abc import Callable, Iterator, Sequence
@@ -31,20 +35,21 @@ from gxsim.simulation.simulator import Simulation
 from gxsim.simulation.storage.recovery import played_recoveries_s
 from gxsim.util.rng import Streams
 
-FAR = 0.25  # of an election timeout, one way: on shorter links a vote and its answer take less than half of one
+# One-way delay as a fraction of the election timeout. Below it, a vote's round trip takes under half a timeout.
+FAR = 0.25
 HALF_EQUATOR_KM = 20_038  # WGS 84: no two regions are farther apart
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Loss:
-    """What fails in one future, and how long the clock runs in it."""
+    """The faults to inject into one run, and the simulated time at which the run ends."""
 
     faults: tuple[Fault, ...]
     horizon_s: float
 
 
 def node_stop(nodes: Sequence[str], at_s: float, duration_s: float | None) -> Fault:
-    """The loss of *nodes* at once, for *duration_s* or for ever."""
+    """Build a fault that stops the named *nodes* at *at_s*. A *duration_s* of None lasts until repair."""
     return Fault(
         name="loss",
         kind="NodeChaos",
@@ -56,9 +61,10 @@ def node_stop(nodes: Sequence[str], at_s: float, duration_s: float | None) -> Fa
 
 
 class Start:
-    """A case at t = 0; ``play`` takes it in place of the case, so that several calls share one start.
+    """A Case at time 0, shared by any number of runs.
 
-    ``state`` is never changed: every future has a copy. Who has started the case already gives its *state*.
+    ``state`` is never modified: each run works on a copy. The nodes in the rows *absent* have not joined yet. Pass
+    *state* if the initial state is already built.
     """
 
     def __init__(
@@ -71,42 +77,43 @@ class Start:
         self.state = started(case, case.placement, self._ties, absent=absent)[0] if state is None else state
 
     def framework(self, state: ClusterState) -> Framework:
-        """The scheduler that goes on with a copy of the state, with the same draws in every future."""
+        """Create a scheduler for *state*, a copy of the initial state. It breaks ties alike in every run."""
         return Framework(state, self.case.profile, ties=self._ties, budgets=lambda: live_budgets(state))
 
     def with_endless_jobs(self) -> "Start":
-        """The same start where Jobs go on for ever if nothing shows how long they run."""
-        model, twin = self.case.model, self._twin()
-        twin.case = replace(self.case, model=replace(model, kubelet=replace(model.kubelet, run_s=math.inf)))
-        return twin
+        """Return a copy in which Jobs with an unknown run time never finish."""
+        model, clone = self.case.model, self._twin()
+        clone.case = replace(self.case, model=replace(model, kubelet=replace(model.kubelet, run_s=math.inf)))
+        return clone
 
     def with_seed(self, seed: int) -> "Start":
-        """The same start with other draws from then on."""
-        twin = self._twin()
-        twin.case, twin.seed = replace(self.case, scenario=replace(self.case.scenario, seed=seed)), seed
-        twin._ties = tie_breaker(twin.case, Streams(seed))
-        return twin
+        """Return a copy with the same initial placement that uses *seed* for all later random draws."""
+        clone = self._twin()
+        clone.case, clone.seed = replace(self.case, scenario=replace(self.case.scenario, seed=seed)), seed
+        clone._ties = tie_breaker(clone.case, Streams(seed))
+        return clone
 
     def with_faults_of(self, case: Case) -> "Start":
-        """The start of *case*, whose files differ only in faults and horizon: this one, unless these bear on it."""
+        """Return the start for *case*, which differs only in faults and horizon, reusing this state if possible."""
         cluster, model = self.case.cluster, self.case.model
-        applies = cluster.later_manifests or case.cluster.later_manifests
-        if applies or (model, cluster.unmodelled) != (case.model, case.cluster.unmodelled):
+        applies_manifests = cluster.later_manifests or case.cluster.later_manifests
+        if applies_manifests or (model, cluster.unmodelled) != (case.model, case.cluster.unmodelled):
             return Start(case)
-        twin = copy(self)
-        twin.case = replace(case, cluster=cluster, model=model)
-        return twin
+        clone = copy(self)
+        clone.case = replace(case, cluster=cluster, model=model)
+        return clone
 
     def _twin(self) -> "Start":
-        twin = copy(self)
-        vars(twin).pop("settled", None)
-        return twin
+        """Return a shallow copy without the cached ``settled`` state."""
+        clone = copy(self)
+        vars(clone).pop("settled", None)
+        return clone
 
     @cached_property
     def settled(self) -> ClusterState:
-        """The state once all components have had their first look at it, which no future has to repeat.
+        """The state after the first sync of every controller, cached so that runs need not repeat it.
 
-        It is ``state`` itself where they change pods or owners at once: faults name their targets before that.
+        If that sync changes pods or owners, this is ``state`` itself, because faults select their targets beforehand.
         """
         state = self.state.copy()
         simulation(self, state, Streams(self.seed), ()).settle()
@@ -115,7 +122,7 @@ class Start:
 
     @cached_property
     def contents(self) -> Contents | None:
-        """What is on the disks, where the Model lets something grow."""
+        """The data on each disk, or None if the Model defines no disk growth."""
         if not (self.case.model.growth or self.case.model.host_growth):
             return None
         from gxsim.simulation.storage import contents  # the growth model takes longer to import than most runs
@@ -129,22 +136,22 @@ class Start:
 
     @cached_property
     def etcd(self) -> list[str]:
-        """Names of the nodes that the control plane's own consensus group runs on."""
+        """The names of the nodes that run the control plane's etcd."""
         return [self.state.nodes[node].name for node in self.roles.etcd]
 
     @cached_property
     def etcd_outside(self) -> int:
-        """Members of that group that run on none of the nodes."""
+        """The number of etcd members that run outside the cluster's nodes."""
         return sum(group.outside for group in self._groups)
 
     @cached_property
     def etcd_profile(self) -> Profile:
-        """The timers of that group."""
+        """The Raft timers of the control plane's etcd."""
         return profile_of(self._groups[0]) if self._groups else PROFILES["etcd"]
 
     @cached_property
     def servers(self) -> list[str]:
-        """Names of the nodes with an API server, controllers and scheduler."""
+        """The names of the nodes that run kube-apiserver, kube-controller-manager and kube-scheduler."""
         return [self.state.nodes[node].name for node in self.roles.api_servers]
 
     @property
@@ -154,10 +161,10 @@ class Start:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Future:
-    """What became of the cluster under one loss.
+    """The outcome of one simulation.
 
-    ``tables`` holds those that were asked for, by name. ``state`` is the cluster at the horizon, ``streams`` the chance
-    that is left for what is computed from the run.
+    ``state`` is the cluster at the horizon. ``tables`` holds the requested tables by name. ``streams`` are the run's
+    random streams, for computations that build on it.
     """
 
     loss: Loss
@@ -170,34 +177,46 @@ class Future:
 def play(
     case: Case | Start,
     changes: Sequence[Fault] = (),
-    losses: Sequence[Loss] = (),
+    specs: Sequence[Loss] = (),
     table_names: Sequence[str] = (),
     *,
     progress: Callable[[float], None] | None = None,
 ) -> Iterator[Future]:
-    """Yield the future of *case* under each of *losses*, one at a time, all from the same start.
+    """Run one simulation per entry of *specs*, lazily and from the same initial state.
 
-    *case* is a Case or, for several calls, the ``Start`` of one; faults of its own scenario do not happen.
-    *changes* are operator actions (kind Operation, or a drain) that come in every future, *losses* what differs.
-    *table_names* are the tables to make, by their names in the result of a run: ``services``, ``node_losses``, ...
-    *progress* is called with the simulated seconds. Raises ScenarioError for targets that do not exist, and for
-    more Jobs than gxsim plays.
+    Parameters
+    ----------
+    case
+        A Case, or a ``SimulationStart`` to share between calls. The faults of its own Scenario are not injected.
+    changes
+        Operator actions, such as a drain, that happen in every run.
+    specs
+        The faults and the horizon of each run.
+    table_names
+        The ``RunTables`` to build for each run, such as ``services``.
+    progress
+        Called with the simulated time in seconds.
+
+    Raises
+    ------
+    ScenarioError
+        If a fault's target does not exist, or the runs would create too many Jobs.
     """
     cluster = case.case.cluster if isinstance(case, Start) else case.cluster
-    horizon_s = max((loss.horizon_s for loss in losses), default=0.0)
+    horizon_s = max((spec.horizon_s for spec in specs), default=0.0)
     check_jobs(cluster, horizon_s)
     warn_of_run(cluster, horizon_s)
     start = case if isinstance(case, Start) else Start(case)
-    graph_of(start.state, start.case.model)  # once for all futures
-    for loss in losses:
-        warn_of_crash_loops(loss.faults, loss.horizon_s)
+    graph_of(start.state, start.case.model)  # cached for all runs
+    for spec in specs:
+        warn_of_crash_loops(spec.faults, spec.horizon_s)
         state, streams = start.settled.copy(), Streams(start.seed)
-        run = simulation(start, state, streams, (*changes, *loss.faults, *_etcd_alarm(start, loss.horizon_s)))
-        timeline = run.run(loss.horizon_s, progress)
+        run = simulation(start, state, streams, (*changes, *spec.faults, *_etcd_alarm(start, spec.horizon_s)))
+        timeline = run.run(spec.horizon_s, progress)
         _play_elections(start, timeline)
         tables = RunTables(start.case, timeline)
         yield Future(
-            loss=loss,
+            loss=spec,
             state=state,
             timeline=timeline,
             tables={name: tables[name] for name in table_names},
@@ -206,16 +225,17 @@ def play(
 
 
 def _play_elections(start: Start, timeline: Timeline) -> None:
-    """Add to *timeline* when consensus groups keep no leader, where links or disks can be a cause of that."""
+    """Record leaderless periods in *timeline*, if slow links or disks could disturb a consensus group."""
     model = start.case.model
     if model.consensus_groups and (timeline.degradations or has_far_links(model)):
-        from gxsim.analysis.core.leaderless import record_leaderless  # most answers start sooner without the voters
+        # most runs do not need to import the Raft simulation
+        from gxsim.analysis.core.leaderless import record_leaderless
 
         record_leaderless(timeline, model, start.seed)
 
 
 def has_far_links(model: Model) -> bool:
-    """Whether the network of *model* may be too slow for the elections of one of its groups."""
+    """Return True if the Model's network may be too slow for one of its consensus groups to elect a leader."""
     network = model.network
     if network is None:
         return False
@@ -225,10 +245,10 @@ def has_far_links(model: Model) -> bool:
 
 
 def _etcd_alarm(start: Start, horizon_s: float) -> tuple[Fault, ...]:
-    """What the growth of etcd's database comes to within the run."""
+    """Return the fault that etcd's space quota causes if its database fills up before *horizon_s*."""
     if not (start.case.model.host_growth and start.etcd):
         return ()
-    from gxsim.simulation.storage import etcd_quota  # as in ``Start.contents``
+    from gxsim.simulation.storage import etcd_quota  # the growth model is slow to import
 
     return etcd_quota.etcd_alarm(start.case.model, horizon_s)
 
@@ -236,7 +256,10 @@ def _etcd_alarm(start: Start, horizon_s: float) -> tuple[Fault, ...]:
 def simulation(
     start: Start, state: ClusterState, streams: Streams, faults: Sequence[Fault], *, follows_load: bool = True
 ) -> Simulation:
-    """The clock over *state*, a copy of the start's, with *faults* before it; *follows_load* is that of ``Setup``."""
+    """Set up a simulation of *faults* on *state*, a copy of the initial state, without running it.
+
+    With ``follows_load=False``, HPAs ignore the Model's load.
+    """
     case = start.case
     return Simulation(
         state,
@@ -262,15 +285,16 @@ def simulation(
     )
 
 
-def with_leader(control_plane: ControlPlane, servers: Sequence[str]) -> ControlPlane:
-    """The control plane with the server whose controllers and scheduler lead: the first one, unless it is named.
+def with_leader(control_plane: ControlPlane, control_plane_nodes: Sequence[str]) -> ControlPlane:
+    """Set the node that leads kube-controller-manager and kube-scheduler, by default the first one.
 
-    Every server of K3s runs them and one holds their lease until it is lost: as a rule the one that began the cluster.
+    Manifests do not show who holds the Lease. It is usually the node that created the cluster, until that node fails.
+    Raise ScenarioError if the Model names a leader that is not in *control_plane_nodes*.
     """
-    if not servers or not control_plane.leader_election:
+    if not control_plane_nodes or not control_plane.leader_election:
         return control_plane
-    leader = control_plane.leader or servers[0]
-    if leader not in servers:
-        problem = f"there is no control-plane node {leader!r}; {unknown_name(leader, servers)}"
+    leader = control_plane.leader or control_plane_nodes[0]
+    if leader not in control_plane_nodes:
+        problem = f"there is no control-plane node {leader!r}; {unknown_name(leader, control_plane_nodes)}"
         raise ScenarioError("controlPlane.leader", problem)
     return replace(control_plane, leader=leader)

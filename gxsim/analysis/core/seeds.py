@@ -1,4 +1,4 @@
-"""The same question with several seeds, side by side on all processors."""
+"""Repeat a simulation with consecutive seeds in parallel, for ``--runs``."""
 
 import warnings
 from collections.abc import Callable, Iterator
@@ -17,43 +17,49 @@ MOST_RUNS = 10_000
 
 
 def check_runs(runs: int) -> None:
-    """Raise ScenarioError unless gxsim plays so many *runs*."""
+    """Raise ScenarioError unless *runs* is an integer from 1 to ``MAX_RUNS``."""
     if not (isinstance(runs, int) and 1 <= runs <= MOST_RUNS):
         raise ScenarioError(Argument("runs"), f"expected a whole number from 1 to {MOST_RUNS:,}, got {runs!r}")
 
 
 @contextmanager
 def further_runs(measure: Callable[[int], T], seed: int, runs: int) -> Iterator[Iterator[tuple[int, T]]]:
-    """Yield the seeds after *seed*, *runs* with it, each with what *measure* gives for it, in their order.
+    """Start ``measure`` for the ``runs - 1`` seeds after *seed*, and yield an iterator of (seed, result).
 
-    Other processes begin with them at once, so that the caller can play the first run meanwhile.
+    Workers start at once, so the caller can simulate the first run in the meantime.
     """
     seeds = range(seed + 1, seed + runs)
     results = parallel_map(measure, seeds, min(cpu_count(), runs) if seeds else 1)
     try:
         yield zip(seeds, results, strict=True)
     finally:
-        with warnings.catch_warnings(action="ignore"):  # of the runs that an error leaves undone
+        with warnings.catch_warnings(action="ignore"):  # joblib warns about runs that an error left unfinished
             results.close()
 
 
 def first_with_ranges(
-    answer: Callable[..., T], figures: Callable[[T], Figures], *, seed: int, runs: int, progress: Progress | None = None
+    simulate: Callable[..., T],
+    measure: Callable[[T], Figures],
+    *,
+    seed: int,
+    runs: int,
+    progress: Progress | None = None,
 ) -> tuple[T, Table | None]:
-    """The *answer* of the first of so many *runs*, and the table ``ranges`` of the *figures* of all; None for one run.
+    """Simulate *runs* seeds. Return the first result and the table ``ranges``, which is None for one run.
 
-    *answer* takes a seed, or None for the first run, which has *seed*, and ``progress``: that gets the share done.
+    *simulate* takes a seed, or None for the first run (whose seed is *seed*), and a ``progress`` callback for the
+    fraction done. *measure* extracts the metrics of a result.
     """
     check_runs(runs)
     advance = progress or (lambda share: None)
-    with further_runs(partial(_figures, answer, figures), seed, runs) as others:
-        first = answer(None, progress=lambda share: advance(share / runs))
-        by_seed = {seed: figures(first)} if runs > 1 else {}
-        for own_seed, own in others:
-            by_seed[own_seed] = own
+    with further_runs(partial(_figures, simulate, measure), seed, runs) as extra_runs:
+        first = simulate(None, progress=lambda share: advance(share / runs))
+        by_seed = {seed: measure(first)} if runs > 1 else {}
+        for run_seed, metrics in extra_runs:
+            by_seed[run_seed] = metrics
             advance(len(by_seed) / runs)
     return first, range_table(by_seed) if by_seed else None
 
 
-def _figures(answer: Callable[..., T], figures: Callable[[T], Figures], seed: int) -> Figures:
-    return figures(answer(seed, progress=None))
+def _figures(simulate: Callable[..., T], measure: Callable[[T], Figures], seed: int) -> Figures:
+    return measure(simulate(seed, progress=None))

@@ -1,4 +1,4 @@
-"""The cluster of a case when the clock starts; without the clock, so that planning need not load it."""
+"""Build the cluster's state at time 0. This does not import the simulator, which keeps planning commands fast."""
 
 from collections.abc import Sequence
 
@@ -17,12 +17,12 @@ from gxsim.util.rng import Streams
 
 
 def tie_breaker(case: Case, streams: Streams) -> Streams | None:
-    """*streams* where they break the scheduler's ties, or None where the scenario wants them broken by node name."""
+    """Return *streams* if the Scenario breaks scheduler ties at random, or None to break them by node name."""
     return streams if case.scenario.ties == "random" else None
 
 
 def unscheduled(case: Case) -> ClusterState:
-    """The cluster of *case* with all its pods, before the scheduler has placed any."""
+    """Build the cluster's state with all its pods, before the scheduler has placed any."""
     state = ClusterState(case.cluster)
     with case.located():
         start(state, Framework(state, case.profile), case.placement, schedules=False)
@@ -33,10 +33,10 @@ def unscheduled(case: Case) -> ClusterState:
 def started(
     case: Case, placement: Placement | None, ties: Streams | None = None, *, absent: Sequence[int] = ()
 ) -> tuple[ClusterState, Framework]:
-    """The cluster of *case* when the clock starts, and the scheduler that goes on with it.
+    """Build the cluster's state at time 0, and return it with its scheduler.
 
-    Pods run where *placement* says, and where the scheduler puts them if it is silent; *ties* breaks its ties as the
-    real one does, None by node name. The nodes in the rows *absent* have not joined yet.
+    Pods that *placement* does not cover are scheduled. *ties* breaks ties at random, as kube-scheduler does; None
+    breaks them by node name. The nodes in the rows *absent* have not joined yet.
     """
     state = ClusterState(case.cluster)
     images = state.records.take(Images)
@@ -49,10 +49,7 @@ def started(
     timings = Timings(case.model.kubelet, case.model.pod_timings)
     state.notes += [*start_up_notes(state, timings), *run_time_notes(state, timings)]
     if case.model.stores:
-        from gxsim.simulation.storage import (
-            recovery,  # the growth model takes longer to import than most answers
-            standbys,  # the growth model takes longer to import than most answers
-        )
+        from gxsim.simulation.storage import recovery, standbys  # the growth model is slow to import
 
         state.notes += [*recovery.recovery_notes(state, case.model), *standbys.slot_notes(state, case.model)]
     return state, framework

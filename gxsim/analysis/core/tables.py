@@ -1,14 +1,16 @@
-"""The tables of one run, each made from its Timeline when it is first asked for."""
+"""The result tables of a run, each built from its Timeline on first use."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
 
 import numpy as np
 
-from gxsim.analysis.core.skews import skew_table
+from gxsim.kube.scheduler.skews import skews_of
+from gxsim.kube.state import NO_OWNER, root_of
+from gxsim.kube.state.names import workload_of
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
-from gxsim.model.base.table import SOONEST_S, Table
+from gxsim.model.base.table import SOONEST_S, Column, Table, TableSchema
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, service_series
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.results.health import failing_table, health_table
@@ -24,11 +26,48 @@ from gxsim.simulation.results.unrecovered import unrecovered
 from gxsim.simulation.results.uptime import uptime_table
 from gxsim.simulation.results.workloads import node_losses, workload_table
 
+SKEWS = TableSchema(
+    "skews",
+    "Final skew of the topology spread constraints of workloads that rolled out during the run",
+    (
+        Column("workload", str, "Namespace and name of the workload"),
+        Column("topology_key", str, "The node label that its pods are spread across"),
+        Column("skew", int, "Pods in the fullest domain minus those in the emptiest"),
+        Column("max_skew", int, "The maxSkew of the constraint"),
+    ),
+)
+
+
+def skew_table(timeline: Timeline) -> Table:
+    """Tabulate the final topology spread skew of workloads that rolled out during the run.
+
+    Old pods count towards the skew while new ones are placed, so a rollout can leave a constraint violated.
+    """
+    state = timeline.state
+    initial_templates = set(state.pod_template[timeline.at("pod_exists", 0.0) > 0].tolist())
+    updated_pods = {
+        pod
+        for pod, template in enumerate(state.pod_template.tolist())
+        if template not in initial_templates
+        and (root := root_of(state, pod)) != NO_OWNER
+        and state.owners[root].revision > 1
+    }
+    return SKEWS.table(
+        {
+            "workload": workload_of(state, pod),
+            "topology_key": constraint.topology_key,
+            "skew": int(skew),
+            "max_skew": constraint.max_skew,
+        }
+        for pod, constraint, skew in (skews_of(state) if updated_pods else ())
+        if pod in updated_pods
+    )
+
 
 class RunTables(Mapping[str, Table]):
-    """``tables["services"]`` and the others in ``NAMES``; what several of them need is computed once.
+    """A lazy mapping from table name to Table for one run. Intermediate results are shared between tables.
 
-    *state* is the cluster at the horizon.
+    ``state`` is the cluster at the horizon.
     """
 
     def __init__(self, case: Case, timeline: Timeline):
@@ -37,10 +76,9 @@ class RunTables(Mapping[str, Table]):
         self._made: dict[str, Table] = {}
 
     def __getitem__(self, name: str) -> Table:
-        """The table *name*; raises KeyError."""
         if name not in self._made:
-            made = MAKERS[name](self)
-            self._made |= {table.name: table for table in ([made] if isinstance(made, Table) else made)}
+            built = MAKERS[name](self)
+            self._made |= {table.name: table for table in ([built] if isinstance(built, Table) else built)}
         return self._made[name]
 
     def __contains__(self, name: object) -> bool:
@@ -70,7 +108,7 @@ class RunTables(Mapping[str, Table]):
 
     @cached_property
     def moments(self) -> dict[str, float]:
-        """When the load of the nodes is looked at."""
+        """The times at which node load is reported: before, during and after the failure."""
         during_s = outage_end_s(self["node_losses"], self.timeline)
         return {"before": 0.0, "during": during_s, "after": self.timeline.horizon_s}
 
@@ -79,7 +117,7 @@ class RunTables(Mapping[str, Table]):
         return node_load(self.timeline, self.case.model, np.array(list(self.moments.values())))
 
 
-# Imported when asked for: the narrative and the disks take a tenth of a second that most answers do not need.
+# These imports are deferred: they take about 0.1 s, and most commands do not need them.
 
 
 def _incident(run: RunTables) -> Sequence[Table]:
@@ -156,10 +194,14 @@ MAKERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
 NAMES = tuple(MAKERS)
 
 
-def outage_end_s(losses: Table, timeline: Timeline) -> float:
-    """The moment before the first lost node returns, when replacements have settled; else when fewest pods answered."""
-    returns = [back_s for back_s in losses.columns["back_s"] if back_s is not None]
-    if len(losses):
-        return float(np.nextafter(min(returns, default=timeline.horizon_s), 0.0))
+def outage_end_s(node_failures: Table, timeline: Timeline) -> float:
+    """Return the time that best represents the state during the failure.
+
+    That is just before the first failed node returns, when replacements have settled. Without a node failure, it is
+    when the fewest pods are serving.
+    """
+    recoveries_s = [back_s for back_s in node_failures.columns["back_s"] if back_s is not None]
+    if len(node_failures):
+        return float(np.nextafter(min(recoveries_s, default=timeline.horizon_s), 0.0))
     counts = pod_counts(timeline).columns
     return float(counts["time_s"][int(np.argmin(counts["answering"]))])

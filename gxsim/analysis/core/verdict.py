@@ -24,7 +24,7 @@ class Verdict(IntEnum):
 
     @property
     def is_error(self) -> bool:
-        """Return True if ``--fail-on error`` fails on this verdict."""
+        """True if ``--fail-on error`` fails on this verdict."""
         return self >= Verdict.AT_RISK
 
 

@@ -1,1 +1,4 @@
-"""``gxsim lose``: simulate one failure and report its impact. Start with ``lose``."""
+"""``gxsim lose``: simulate one failure and report its impact.
+
+Start with ``lose``. ``result`` defines what it returns, and ``immediate_impact`` handles snapshots without Nodes.
+"""

@@ -48,7 +48,7 @@ class ImmediateImpact(Answer):
 
     @property
     def verdict(self) -> Verdict:
-        """Never OK: replacement pods may stay Pending, or preempt other pods."""
+        """OUTAGE or UNKNOWN. It is never OK, because replacement pods may stay Pending or preempt other pods."""
         return Verdict.OUTAGE if self.is_outage else Verdict.UNKNOWN
 
 
@@ -76,7 +76,7 @@ def find_immediate_impact(case: Case, names: Sequence[str], namespace: str = "")
 
 
 def _summarise_input(start: Start) -> Beginning:
-    """Leave out what concerns only scheduling, which would describe the placeholder nodes."""
+    """Summarise the input without scheduling problems, which would describe the placeholder nodes."""
     summary = with_missing_kinds(beginning(start.case, start.state), start.state, interrupts=True)
     notes = tuple(note for note in summary.notes if {"PersistentVolume", "StorageClass"}.isdisjoint(note.missing))
     return replace(summary, notes=notes, pending=PENDING_PODS.table(()))
@@ -90,6 +90,7 @@ def _find_target(start: Start, name: str, namespace: str) -> Target:
 
 
 def _record_failure(start: Start, targets: Sequence[Target]) -> Health:
+    """Fail *targets* in a copy of the initial state and record the effect, without letting controllers react."""
     state = start.state.copy()
     run = simulation(start, state, Streams(start.seed), ())
     EndpointSlice(state).reconcile(state, 0.0)
@@ -112,6 +113,7 @@ def _record_failure(start: Start, targets: Sequence[Target]) -> Health:
 
 
 def _services_table(health: Health, namespace: str) -> Table:
+    """Build the table ``services``, leaving the columns that depend on recovery empty."""
     series = [service for service in health.services if is_in_namespace(service.name, namespace)]
     unknown = dict.fromkeys(column.name for column in SERVICES_AFTER_LOSS.columns)
     known = ("service", "answering_at_start", "wanted", "fewest_answering", "none_from_s")
@@ -123,5 +125,6 @@ def _services_table(health: Health, namespace: str) -> Table:
 
 
 def _failing_table(health: Health, outages: Sequence[Outage]) -> Table:
+    """Build the table ``failing`` without durations, which depend on recovery."""
     unknown = {"failing_s": None, "may_fail_s": None}
     return FAILING.table(row | unknown for row in outage_table(health, outages, BEGIN_S).typed_rows())

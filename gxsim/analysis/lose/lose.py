@@ -1,4 +1,11 @@
-"""What the loss of nodes, a zone, a workload or a Service's pods means: who has no ready endpoint, how long and why."""
+"""Simulate the failure of nodes, zones, workloads or Services, and report what goes down, for how long and why.
+
+``lose`` resolves the targets and runs a ``SimulatedFailure``. ``_ResultBuilder`` then collects the analyses of the
+``outage`` package in a ``LossAnswer``.
+
+The failure begins one second after the start, so that it hits the cluster as the snapshot shows it. It is not blamed
+for what also goes wrong in the baseline, a run of the same length without the failure.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +27,7 @@ from gxsim.analysis.core.missing_kinds import has_preempted, with_missing_kinds
 from gxsim.analysis.core.runner import Start
 from gxsim.analysis.core.seeds import check_runs, further_runs
 from gxsim.analysis.lose.immediate_impact import ImmediateImpact, find_immediate_impact
-from gxsim.analysis.lose.loss_figures import loss_figures
-from gxsim.analysis.lose.result import SERVICES_AFTER_LOSS, LossAnswer
+from gxsim.analysis.lose.result import SERVICES_AFTER_LOSS, LossAnswer, loss_figures
 from gxsim.analysis.outage.failed_jobs import failed_jobs, failed_pods, hurt_jobs, jobs_after
 from gxsim.analysis.outage.loss import PlayedLoss, faults_of, horizon_s
 from gxsim.analysis.outage.loss_reasons import OutageReasons
@@ -136,90 +142,132 @@ def lose(
     changes: str | Sequence[str] = (),
     advise: bool | None = None,
 ) -> LossAnswer | ImmediateImpact:
-    """What happens if *targets* fail at once, for *duration_s* (seconds, or ``6h``) or until they are repaired.
+    """Simulate a failure and report which Services go down, for how long and why.
 
-    *case* may be files of any kind, or a ``Start`` that several losses share. *targets* are named as in ``worker-2``,
-    ``zone/a``, ``deploy/cart`` or ``shop/svc/cart``; with *namespace* the answer is about its objects only. The loss
-    begins at once, or the next time the clock shows *at* (``22:10``, UTC). Further *runs* have the following seeds and
-    give the table ``ranges``; *progress* is called with the number of those that are done. *changes* and *advise* are
-    those of ``run``. Raises ScenarioError for what cannot be found.
+    Parameters
+    ----------
+    case : Case, str, Path or sequence of paths
+        The cluster: a snapshot or manifests, optionally with a Model.
+    targets : str or sequence of str
+        What fails, all at the same time: for example ``worker-2``, ``zone/a``, ``deploy/cart`` or ``shop/svc/cart``.
+        Nodes stop. The pods of a workload or Service keep running but stop responding.
+    selector : str, optional
+        Also fail the nodes that match this label selector, such as ``pool=web``.
+    duration_s : float or str, optional
+        How long the failure lasts, in seconds or as text such as ``6h``. By default it is never repaired.
+    at : str, optional
+        The time of day (UTC) at which the failure begins, such as ``22:10``. By default it begins at once.
+    namespace : str, optional
+        Report only on this namespace.
+    seed : int, optional
+        The random seed. By default it is the Scenario's, or 1.
+    runs : int, default 1
+        The number of runs, with consecutive seeds. More than one adds the table ``ranges``.
+    progress : callable, optional
+        Called with the number of finished runs.
+    changes : str or sequence of str, optional
+        Fixes to apply first, as for ``--with``: for example ``replica=shop/cart``.
+    advise : bool, optional
+        Whether to search for fixes. By default the search is limited by the size of the cluster.
 
-    *selector* adds the nodes that match a kubectl label selector, such as ``pool=web``.
+    Returns
+    -------
+    LossAnswer or ImmediateImpact
+        The latter if the snapshot has no Nodes. It shows what goes down at once, but not the recovery.
 
-    For a snapshot without Nodes, the result shows only what goes down at once. Recovery is unknown.
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid or a target does not exist.
+
+    Examples
+    --------
+    >>> result = gxsim.lose("shop.yaml", "worker-1")
+    >>> [outage.name for outage in result.outages]
+    ['shop/cart']
+    >>> gxsim.lose("shop.yaml", "worker-1", changes="replica=shop/cart").is_outage
+    False
     """
     check_runs(runs)
-    lasting_s = None if duration_s is None else seconds("duration_s", duration_s)
-    if lasting_s is not None and lasting_s <= 0:
+    failure_s = None if duration_s is None else seconds("duration_s", duration_s)
+    if failure_s is not None and failure_s <= 0:
         raise ScenarioError(Argument("duration_s"), "expected a duration above 0, such as 1h")
-    start, case = (case, case.case) if isinstance(case, Start) else (None, case)
+
+    start = None
+    if isinstance(case, Start):  # lets several failures share one initial state
+        start, case = case, case.case
     missing_nodes = MissingNodes.REJECT if changes or at or selector else MissingNodes.PLACEHOLDERS
     case = case_of(case, missing_nodes=missing_nodes).with_seed(seed)
     if case.cluster.has_placeholder_nodes:
         return find_immediate_impact(case, items_of(targets), namespace)
-    made = parse_fixes(changes, case.cluster, namespace)
-    changed = apply_fixes(case, made)
+    fixes = parse_fixes(changes, case.cluster, namespace)
+    fixed_case = apply_fixes(case, fixes)
     if selector:
-        targets = [*items_of(targets), *(f"node/{name}" for name in select_nodes(changed.cluster.nodes, selector))]
-    once = partial(_played, targets=targets, lasting_s=lasting_s, at=at, namespace=namespace)
-    with further_runs(partial(_measured, once, changed), case.scenario.seed, runs) as others:
-        loss = once(start if start and start.case is changed else changed)
-        answer = _Answer(loss).answer()
-        answer = replace(answer, at=at, advice=_advice(answer, loss, case, made, advise))
-        by_seed = {case.scenario.seed: (loss_figures(answer), answer.is_outage)} if runs > 1 else {}
-        for own_seed, measured in others:
-            by_seed[own_seed] = measured
+        targets = [*items_of(targets), *(f"node/{name}" for name in select_nodes(fixed_case.cluster.nodes, selector))]
+
+    simulate = partial(_played, targets=targets, duration_s=failure_s, at=at, namespace=namespace)
+    with further_runs(partial(_measured, simulate, fixed_case), case.scenario.seed, runs) as extra_runs:
+        failure = simulate(start if start and start.case is fixed_case else fixed_case)
+        result = _Answer(failure).answer()
+        result = replace(result, at=at, advice=_advice(result, failure, case, fixes, advise))
+        by_seed = {case.scenario.seed: (loss_figures(result), result.is_outage)} if runs > 1 else {}
+        for run_seed, measured in extra_runs:
+            by_seed[run_seed] = measured
             if progress:
                 progress(len(by_seed))
+
     if by_seed:
-        ranges = range_table({own_seed: figures for own_seed, (figures, _) in by_seed.items()})
-        return replace(answer, runs=runs, ranges=ranges, outage_runs=sum(outage for _, outage in by_seed.values()))
-    has_times = any(row["none_to_s"] is not None for row in (*answer.lost, *answer.lost_workloads))
-    one_run = OneRun(case.scenario.seed, "lose") if has_times else None
-    return replace(answer, beginning=replace(answer.beginning, one_run=one_run))
+        ranges = range_table({run_seed: metrics for run_seed, (metrics, _) in by_seed.items()})
+        outage_runs = sum(is_outage for _, is_outage in by_seed.values())
+        return replace(result, runs=runs, ranges=ranges, outage_runs=outage_runs)
+    has_recovery_times = any(row["none_to_s"] is not None for row in (*result.lost, *result.lost_workloads))
+    one_run = OneRun(case.scenario.seed, "lose") if has_recovery_times else None
+    return replace(result, beginning=replace(result.beginning, one_run=one_run))
 
 
-def _advice(answer: LossAnswer, loss: PlayedLoss, case: Case, made: list[Fix], advise: bool | None) -> AdviceTables:
-    """The advice for what *answer* calls an outage; no change helps where all pods of a workload are to fail."""
+def _advice(result: LossAnswer, failure: PlayedLoss, case: Case, fixes: list[Fix], advise: bool | None) -> AdviceTables:
+    """Set up the lazy search for fixes. It is disabled if pods are the target, since no fix prevents that."""
     return AdviceTables(
         case=case,
-        made=made,
-        loss=loss.future.loss,
-        health=loss.health,
-        from_s=loss.lost_s,
-        advise=False if loss.failed else advise,
-        namespace=loss.namespace,
-        left_out=answer.anyway,
-        is_of_zones=any(target.kind in ("Zone", "Region") for target in loss.targets),
+        made=fixes,
+        loss=failure.future.loss,
+        health=failure.health,
+        from_s=failure.lost_s,
+        advise=False if failure.failed else advise,
+        namespace=failure.namespace,
+        left_out=result.anyway,
+        is_of_zones=any(target.kind in ("Zone", "Region") for target in failure.targets),
     )
 
 
-def _measured(once: Callable[[Case], PlayedLoss], case: Case, seed: int) -> tuple[Figures, bool]:
-    answer = _Answer(once(case.with_seed(seed))).answer()
-    return loss_figures(answer), answer.is_outage
+def _measured(simulate: Callable[[Case], PlayedLoss], case: Case, seed: int) -> tuple[Figures, bool]:
+    """Simulate the failure with *seed*. Return the run's metrics and whether it has an outage."""
+    result = _Answer(simulate(case.with_seed(seed))).answer()
+    return loss_figures(result), result.is_outage
 
 
 def _played(
-    case: Case | Start, *, targets: str | Sequence[str], lasting_s: float | None, at: str, namespace: str
+    case: Case | Start, *, targets: str | Sequence[str], duration_s: float | None, at: str, namespace: str
 ) -> PlayedLoss:
+    """Resolve the names in *targets* and simulate their failure. Raise ScenarioError if nothing can fail."""
     start = case if isinstance(case, Start) else Start(case)
     case = start.case
     if not start.state.nodes:
         raise ScenarioError("lose", f"the input has no node; save the cluster with {SNAPSHOT}")
-    has_others = any(note.category in (LEFT_OUT, NOT_MODELLED) for note in case.notes)
-    if not (case.cluster.pods or case.cluster.workloads or has_others):
+    has_skipped_objects = any(note.category in (LEFT_OUT, NOT_MODELLED) for note in case.notes)
+    if not (case.cluster.pods or case.cluster.workloads or has_skipped_objects):
         raise ScenarioError("lose", f"the input has no pods; save the cluster with {SNAPSHOT}")
     check_namespace(case, namespace)
     with case.located():
         names, domains = dict.fromkeys(items_of(targets)), case.model.failure_domains
-        objects = tuple(dict.fromkeys(find_target(start.state, name, namespace, domains=domains) for name in names))
-    if not objects:
+        resolved = tuple(dict.fromkeys(find_target(start.state, name, namespace, domains=domains) for name in names))
+    if not resolved:
         raise ScenarioError("lose", "name a node, a zone, a workload or a Service, or select nodes with -l")
-    return PlayedLoss(start, objects, begin_s(case, at), lasting_s, namespace)
+    return PlayedLoss(start, resolved, begin_s(case, at), duration_s, namespace)
 
 
 def begin_s(case: Case, at: str) -> float:
-    """When a loss at the time of day *at* begins; at once where it is empty. Raises ScenarioError."""
+    """Return the simulation time at which the clock next shows *at* (UTC), or ``BEGIN_S`` if *at* is empty."""
     if not at:
         return BEGIN_S
     try:
@@ -230,95 +278,99 @@ def begin_s(case: Case, at: str) -> float:
     return max(BEGIN_S, wait_s)
 
 
-def loss_run(answer: LossAnswer | ImmediateImpact) -> Result:
-    """The same loss as a run, which has the page and all tables, with the advice of *answer*."""
-    from gxsim.analysis.scenario.simulate import simulate  # start-up time: most losses need none of its tables
+def loss_run(result: LossAnswer | ImmediateImpact) -> Result:
+    """Repeat the failure as a full run, which has the tables for the HTML report, and keep the advice of *result*."""
+    from gxsim.analysis.scenario.simulate import simulate  # deferred for a faster start-up
 
-    if isinstance(answer, ImmediateImpact):
+    if isinstance(result, ImmediateImpact):
         raise ScenarioError("lose", "a report needs the Nodes; add the output of kubectl get nodes -o json")
-    result = simulate(loss_case(answer), runs=answer.runs)
-    return replace(result, advice=answer.advice, tables=ChainMap(answer.advice, result.tables))  # type: ignore[arg-type]  # only read
+    run = simulate(loss_case(result), runs=result.runs)
+    # ChainMap expects mutable mappings, but this one is only read.
+    return replace(run, advice=result.advice, tables=ChainMap(result.advice, run.tables))  # type: ignore[arg-type]
 
 
-def loss_case(answer: LossAnswer) -> Case:
-    """The same loss as a scenario, for ``simulate``: its run has the page and all tables."""
-    areas = ("Zone", "Region")
-    names = listed([f"{one.kind.lower()} {one.name}" if one.kind in areas else one.name for one in answer.targets])
+def loss_case(result: LossAnswer) -> Case:
+    """Return a Case whose Scenario injects the same failure as *result*, for ``simulate``."""
+    domain_kinds = ("Zone", "Region")
+    names = listed(
+        [
+            f"{target.kind.lower()} {target.name}" if target.kind in domain_kinds else target.name
+            for target in result.targets
+        ]
+    )
     scenario = replace(
-        answer.case.scenario,
-        name=f"lose-{answer.targets[0].name}",
-        question=f"What happens if {names} fail{'s' if len(answer.targets) == 1 else ''}?",
-        faults=faults_of(answer.state, answer.targets, answer.lost_s, answer.duration_s),
-        horizon_s=horizon_s(answer.lost_s, answer.duration_s),
+        result.case.scenario,
+        name=f"lose-{result.targets[0].name}",
+        question=f"What happens if {names} fail{'s' if len(result.targets) == 1 else ''}?",
+        faults=faults_of(result.state, result.targets, result.lost_s, result.duration_s),
+        horizon_s=horizon_s(result.lost_s, result.duration_s),
         expect=(),
         data_plane=(),
     )
-    return replace(answer.case, scenario=scenario)
+    return replace(result.case, scenario=scenario)
 
 
 class _Answer:
-    """The answer about one *loss*: who is counted, and what each table says."""
+    """Build the ``LossAnswer`` for one simulated failure.
 
-    def __init__(self, loss: PlayedLoss):
-        self.loss, self.state, self.timeline = loss, loss.state, loss.timeline
-        self.data = LostData(loss)
+    Several methods take a mapping from the name of a Service or workload to the rows of its pods.
+    """
+
+    def __init__(self, failure: PlayedLoss):
+        self.loss, self.state, self.timeline = failure, failure.state, failure.timeline
+        self.data = LostData(failure)
         self.all_outages = find_outages(
-            loss.health, lambda: self._baseline, from_s=loss.lost_s, include_at_risk=True, include_preexisting=True
+            failure.health,
+            lambda: self._baseline,
+            from_s=failure.lost_s,
+            include_at_risk=True,
+            include_preexisting=True,
         )
         self.new_outages = [outage for outage in self.all_outages if not outage.is_preexisting]
         self.directly_down = {
             outage.name for outage in self.new_outages if outage.is_direct and outage.kind in WITH_PODS
         }
-        self.reasons = OutageReasons(loss, self.data)
+        self.reasons = OutageReasons(failure, self.data)
 
     def answer(self) -> LossAnswer:
-        state, case = self.state, self.loss.start.case
-        members, alone = self._members(state)
-        # Connections to these do not go by what the control plane notices.
-        fixed_or_headless = {
-            service.key for service in state.cluster.services if service.selector is None or service.headless
-        }
-        of_services = [
-            since(series, self.loss.lost_s) for series in self.loss.health.services if series.name in members
-        ]
-        of_workloads = [since(series, self.loss.lost_s) for series in ready_series(self.timeline, alone)]
-        beginning = self._beginning()
-        unready = beginning.unready_services if self.loss.lost_s == BEGIN_S else ()
+        """Run all analyses of the failure and collect their results."""
+        state, case, lost_s = self.state, self.loss.start.case, self.loss.lost_s
+        service_pods, workload_pods = self._members(state)
+        service_series = [since(series, lost_s) for series in self.loss.health.services if series.name in service_pods]
+        workload_series = [since(series, lost_s) for series in ready_series(self.timeline, workload_pods)]
+        summary = self._beginning()
+
+        unready = summary.unready_services if lost_s == BEGIN_S else ()
         starting = self._starting(
             [
                 series
-                for series in (*of_services, *of_workloads)
+                for series in (*service_series, *workload_series)
                 if series.answering_at_start == 0 or series.name in unready
             ]
         )
-        of_services = [starting.get(series.name, series) for series in of_services]
-        of_workloads = [starting.get(series.name, series) for series in of_workloads]
-        services = service_table(of_services, self.timeline.horizon_s, self.loss.health)
-        anyway = tuple(
+        service_series = [starting.get(series.name, series) for series in service_series]
+        workload_series = [starting.get(series.name, series) for series in workload_series]
+        down_in_baseline = tuple(
             series.name
-            for series in (*of_services, *of_workloads)
+            for series in (*service_series, *workload_series)
             if series.answering_at_start and not series.answering.all() and series.name not in self.directly_down
         )
+
         outages, listed_vertices = self._reported_outages(), set(called_or_dependent(self.loss.health))
         failing = outage_table(
-            self.loss.health, (outage for outage in outages if outage.vertex in listed_vertices), self.loss.lost_s
+            self.loss.health, (outage for outage in outages if outage.vertex in listed_vertices), lost_s
         )
-        reasons = [self.reasons.why(members[row["service"]], row) for row in services.rows()]
-        earlier = back_earlier(
-            state, {row["service"] for row in services.rows() if row["none_s"]}, self.loss.still_answering()
-        )
-        whys = [
-            _with_remark(why, earlier.get(name, ""))
-            for name, why in zip(services.columns["service"], reasons, strict=True)
-        ]
-        services = SERVICES_AFTER_LOSS.table(
-            {**row, "why": why} for row, why in zip(services.rows(), whys, strict=True)
-        )
-        workloads = self._workloads(of_workloads, alone)
-        majorities = lost_majorities(self.loss.health, self.loss.lost_s, lambda: self._baseline)
+        services = self._services_table(service_series, service_pods)
+        workloads = self._workloads(workload_series, workload_pods)
+        majorities = lost_majorities(self.loss.health, lost_s, lambda: self._baseline)
         jobs, cron_jobs = jobs_after(self.loss, self.loss.future)
-        unknown, as_placed = self._on_unknown_nodes({*members, *alone})
-        missing = missing_pods(self.loss, self._down_at_end(services, members) | self._down_at_end(workloads, alone))
+        unknown, as_placed = self._on_unknown_nodes({*service_pods, *workload_pods})
+        down_at_end = self._down_at_end(services, service_pods) | self._down_at_end(workloads, workload_pods)
+        missing = missing_pods(self.loss, down_at_end)
+        # Connections to these Services do not depend on when the control plane detects the failure.
+        fixed_or_headless = {
+            service.key for service in state.cluster.services if service.selector is None or service.headless
+        }
         return LossAnswer(
             health=self.loss.health,
             outages=tuple(outage for outage in outages if outage.is_certain),
@@ -367,58 +419,72 @@ class _Answer:
             control_plane_down=self._control_plane_down(),
             failing={
                 series.name: _failing(series)
-                for series in of_services
+                for series in service_series
                 if series.name not in fixed_or_headless and series.answering.min() > 0
             },
-            anyway=anyway,
+            anyway=down_in_baseline,
             failing_objects=failing,
             callers_of_groups=callers_of_groups(self.loss.health),
-            afterwards=self._afterwards(failing, workloads, alone),
+            afterwards=self._afterwards(failing, workloads, workload_pods),
             outlasting=self._outlasting(failing, services),
             returns=self._returns(),
             lags=lag_table(self.loss.health).where(lambda row: self._is_asked_for(row["workload"])),
-            degraded=self._degraded(members, failing),
+            degraded=self._degraded(service_pods, failing),
             contending=self.loss.contending(),
             partly_evicted=self.loss.is_partly_evicted(),
-            on_new_nodes=self._on_new_nodes(services, members) | self._on_new_nodes(workloads, alone),
-            beginning=beginning.with_run(self.loss.health, has_outage=len(failing) > 0),
+            on_new_nodes=self._on_new_nodes(services, service_pods) | self._on_new_nodes(workloads, workload_pods),
+            beginning=summary.with_run(self.loss.health, has_outage=len(failing) > 0),
             stopped=tuple(self._stopped()),
             starting=frozenset(starting),
         )
 
-    def _down_at_end(self, table: Table, members: Mapping[str, list[int]]) -> set[str]:
-        """The workloads of those in *table* that have nothing ready when the run ends."""
-        column = next(iter(table.columns))
-        down = (row[column] for row in table.rows() if row["none_s"] and row["none_to_s"] is None)
-        return {workload_of(self.state, pod) for name in down for pod in members[name]}
+    def _services_table(self, series: list[ServiceSeries], service_pods: Mapping[str, list[int]]) -> Table:
+        """Tabulate the endpoints and downtime of each Service, with the cause of the downtime."""
+        rows = list(service_table(series, self.timeline.horizon_s, self.loss.health).rows())
+        down = {row["service"] for row in rows if row["none_s"]}
+        failover_remarks = back_earlier(self.state, down, self.loss.still_answering())
+        explained = []
+        for row in rows:
+            why = self.reasons.why(service_pods[row["service"]], row)
+            explained.append({**row, "why": _with_remark(why, failover_remarks.get(row["service"], ""))})
+        return SERVICES_AFTER_LOSS.table(explained)
+
+    def _down_at_end(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> set[str]:
+        """Return the workloads behind the rows of *table* that are still down when the run ends."""
+        name_column = next(iter(table.columns))
+        down = (row[name_column] for row in table.rows() if row["none_s"] and row["none_to_s"] is None)
+        return {workload_of(self.state, pod) for name in down for pod in pods_by_name[name]}
 
     def _starting_empty(self, missing: Table) -> Table:
-        """The table ``empty_dirs`` without the workloads of whose lost pods none starts again."""
-        never = Counter[str]()
+        """Build the table ``empty_dirs``, leaving out workloads whose affected pods are all permanently *missing*."""
+        never_replaced = Counter[str]()
         for row in missing.rows():
-            never[row["workload"]] += row["pods"] * row["for_good"]
-        starting = Counter(workload_of(self.state, pod) for pod in self.loss.there) - never
-        return self.data.empty_dirs().where(lambda row: row["workload"] in starting)
+            if row["for_good"]:
+                never_replaced[row["workload"]] += row["pods"]
+        restarting = Counter(workload_of(self.state, pod) for pod in self.loss.there) - never_replaced
+        return self.data.empty_dirs().where(lambda row: row["workload"] in restarting)
 
     def _newly_refused(self) -> Table | None:
-        """The connections that network policies refuse from the loss on, and not without it."""
+        """Tabulate the connections that NetworkPolicies deny only because of the failure; None without policies."""
         if not self.loss.health.refusals:
             return None
         from gxsim.analysis.scenario.refused_connections import (
-            refused_connections,  # start-up time: most runs have no policy
+            refused_connections,  # deferred: most runs have no policy
         )
 
-        case, link = self.loss.start.case, itemgetter("kind", "caller", "target", "port", "is_certain")
-        later = refused_connections(case, self.loss.health)[0].where(
+        case, connection_key = self.loss.start.case, itemgetter("kind", "caller", "target", "port", "is_certain")
+        denied = refused_connections(case, self.loss.health)[0].where(
             lambda row: (
                 row["from_s"] >= self.loss.lost_s and any(map(self._is_asked_for, (row["caller"], row["target"])))
             )
         )
-        anyway = set(map(link, refused_connections(case, self._baseline)[0].rows())) if len(later) else set()
-        return later.where(lambda row: link(row) not in anyway)
+        in_baseline = (
+            set(map(connection_key, refused_connections(case, self._baseline)[0].rows())) if len(denied) else set()
+        )
+        return denied.where(lambda row: connection_key(row) not in in_baseline)
 
-    def _afterwards(self, failing: Table, workloads: Table, alone: Mapping[str, list[int]]) -> dict[str, str]:
-        """What holds *workloads* without a Service, and what is *failing* with others, once the loss is over."""
+    def _afterwards(self, failing: Table, workloads: Table, workload_pods: Mapping[str, list[int]]) -> dict[str, str]:
+        """Explain, by name, why dependent objects and workloads without a Service stay down after the repair."""
         reasons = {
             row["object"]: brief_text(
                 self.reasons.lacks_afterwards(Vertex(row["kind"], *split_key(row["object"])), row)
@@ -426,31 +492,33 @@ class _Answer:
             for row in failing.rows()
             if not row["by_itself"] and row["kind"] not in OF_NO_NAMESPACE
         }
-        lost = (row for row in workloads.rows() if row["none_s"])
-        reasons |= {row["workload"]: brief_text(self.reasons.afterwards(alone[row["workload"]], row)) for row in lost}
+        down = (row for row in workloads.rows() if row["none_s"])
+        reasons |= {
+            row["workload"]: brief_text(self.reasons.afterwards(workload_pods[row["workload"]], row)) for row in down
+        }
         return {name: reason for name, reason in reasons.items() if reason}
 
     def _outlasting(self, failing: Table, services: Table) -> dict[str, str]:
-        """What those of the *services* lack that go on *failing* when they have a ready endpoint again."""
-        back_s = {row["service"]: row["none_to_s"] for row in services.rows() if row["none_to_s"] is not None}
+        """Explain, by name, why Services stay down after they have regained a ready endpoint."""
+        recovered_s = {row["service"]: row["none_to_s"] for row in services.rows() if row["none_to_s"] is not None}
         reasons = {
             row["object"]: brief_text(
-                self.reasons.lacks_with_endpoint(service_vertex(row["object"]), back_s[row["object"]])
+                self.reasons.lacks_with_endpoint(service_vertex(row["object"]), recovered_s[row["object"]])
             )
             for row in failing.rows()
-            if row["kind"] == SERVICE and row["by_itself"] and row["object"] in back_s
+            if row["kind"] == SERVICE and row["by_itself"] and row["object"] in recovered_s
         }
         return {name: reason for name, reason in reasons.items() if reason}
 
     def _returns(self) -> Table:
-        """The order of return; of what has pods only if it is known that they are lost."""
+        """Tabulate the order of recovery. Objects with pods are left out if it is unknown which pods were affected."""
         rows = list(returns_table(self.loss.health, PodReasons(self.timeline, self.loss.health)).typed_rows())
         if self.loss.hidden.any() and len(self.loss.nodes) < len(self.state.nodes):
             rows = [row for row in rows if row["kind"] in (NODE, CONTROL_PLANE.kind)]
         return RETURNS.table(row for row in rows if "/" not in row["object"] or self._is_asked_for(row["object"]))
 
     def _reported_outages(self) -> list[Outage]:
-        """Return the new outages in the requested namespace, except those that rest on pods with unknown nodes."""
+        """Return the new outages in the requested namespace, except those that depend on pods with unknown nodes."""
         health, namespace = self.loss.health, self.loss.namespace
         outages = [
             outage for outage in self.new_outages if concerns(namespace, outage.vertex.kind, outage.name, health.model)
@@ -468,127 +536,154 @@ class _Answer:
         ]
 
     def _degraded(self, services: Collection[str], failing: Table) -> dict[str, str]:
-        """Those of *services* that the loss leaves without a side function, each with what it lacks."""
+        """Map each of *services* that stays up but loses an optional dependency to the name of that dependency."""
         health, degraded = self.loss.health, dict[str, str]()
         causes = FirstCauses(health)
-        fail = set(failing.columns["object"])
-        for name in (name for name in services if name not in fail):
+        down = set(failing.columns["object"])
+        for name in services:
+            if name in down:
+                continue
             times_s, states = health.states.by_needs(service_vertex(name))
-            for time_s in times_s[(states == DEGRADED) & (times_s >= self.loss.lost_s)][:1]:
-                needs = (r.dependency for r in causes.chain(service_vertex(name), time_s))
-                lacking = next((need.target for need in needs if need and not is_selector(need)), None)
-                degraded |= {name: lacking.key} if lacking and lacking.kind != GROUP else {}
+            degraded_at_s = times_s[(states == DEGRADED) & (times_s >= self.loss.lost_s)]
+            if not len(degraded_at_s):
+                continue
+            dependencies = (link.dependency for link in causes.chain(service_vertex(name), degraded_at_s[0]))
+            lacking = next(
+                (dependency.target for dependency in dependencies if dependency and not is_selector(dependency)), None
+            )
+            if lacking and lacking.kind != GROUP:
+                degraded[name] = lacking.key
         return degraded
 
     def _beginning(self) -> Beginning:
-        """What there is to say about the input, without what matters to other questions only."""
-        full_beginning = beginning(self.loss.start.case, self.loss.start.state)
-        about = {"", *ABOUT_OUTAGES} | ({ABOUT_NODE_LOSS} if self.loss.nodes else set())
-        about |= {ABOUT_RUN_TIMES} if self.loss.lost_s > BEGIN_S else set()
-        about |= {ABOUT_CONTROL_PLANE} if self._control_plane_down() else set()
-        about -= set() if self.data.is_taken_to_attach(self.loss.there) else {ABOUT_ATTACHMENTS}
-        about |= {ABOUT_SERVERS} if self.loss.start.roles.nodes.intersection(self.loss.nodes) else set()
-        about -= {ABOUT_PULLS}  # of workloads that stay where they are
+        """Summarise the input, keeping only the notes that matter to this failure."""
+        summary = beginning(self.loss.start.case, self.loss.start.state)
+        topics = {"", *ABOUT_OUTAGES}
+        if self.loss.nodes:
+            topics.add(ABOUT_NODE_LOSS)
+        if self.loss.lost_s > BEGIN_S:
+            topics.add(ABOUT_RUN_TIMES)
+        if self._control_plane_down():
+            topics.add(ABOUT_CONTROL_PLANE)
+        if not self.data.is_taken_to_attach(self.loss.there):
+            topics.discard(ABOUT_ATTACHMENTS)
+        if self.loss.start.roles.nodes.intersection(self.loss.nodes):
+            topics.add(ABOUT_SERVERS)
+        topics.discard(ABOUT_PULLS)  # image pulls matter only for displaced workloads
+
         owners = roots(self.state)[self.loss.there].tolist()
-        moved = {self.state.owners[owner].subject for owner in owners if owner != NO_OWNER}
-        notes = [n for n in full_beginning.notes if n.about in about or (n.about == ABOUT_PULLS and n.subject in moved)]
-        notes += self._kept_wal()
-        started = replace(full_beginning, notes=(*notes, *dict.fromkeys(self._other_platforms())))
+        displaced = {self.state.owners[owner].subject for owner in owners if owner != NO_OWNER}
+        notes = [
+            note
+            for note in summary.notes
+            if note.about in topics or (note.about == ABOUT_PULLS and note.subject in displaced)
+        ]
+        summary = replace(summary, notes=(*notes, *self._kept_wal(), *dict.fromkeys(self._other_platforms())))
         preempts = has_preempted(self.timeline)
-        return with_missing_kinds(started, self.state, placed=self.loss.moved, preempts=preempts, interrupts=True)
+        return with_missing_kinds(summary, self.state, placed=self.loss.moved, preempts=preempts, interrupts=True)
 
     def _kept_wal(self) -> Iterator[Note]:
-        """Which primaries get full after the time that is played, because a standby stays away."""
+        """Yield notes on database primaries whose volume fills with WAL after the run, because a standby stays down."""
         start = self.loss.start
         if start.case.model.stores and self.loss.duration_s is None:
-            from gxsim.simulation.storage import kept_wal  # the growth model takes longer to import than most answers
+            from gxsim.simulation.storage import kept_wal  # the growth model is slow to import
 
             yield from kept_wal.kept_wal_notes(start.state, self.state, start.case.model, end_s=self.timeline.horizon_s)
 
     def _other_platforms(self) -> Iterator[Note]:
-        """Whose images are taken to run on an operating system or processor where no pod of theirs ran before."""
+        """Yield notes on workloads that move to an OS or architecture on which none of their pods ran before."""
         state, root = self.state, roots(self.state)
-        ran = np.flatnonzero(self.loss.ready).tolist()
+        ready_pods = np.flatnonzero(self.loss.ready).tolist()
         for key in PLATFORM_LABELS:
             platforms = [node.labels.get(key, "") for node in state.nodes]
-            shown = {(int(root[pod]), platforms[state.pod_node[pod]]) for pod in ran}
+            proven = {(int(root[pod]), platforms[state.pod_node[pod]]) for pod in ready_pods}
             for pod, fate in self.loss.moved.items():
                 old, new = platforms[state.pod_node[pod]], platforms[state.node_index[fate["successor_node"]]]
-                if old and new and (int(root[pod]), new) not in shown:
+                if old and new and (int(root[pod]), new) not in proven:
                     reason = f"its image runs on {new} as well as on {old}"
                     yield Note(category=ASSUMED, subject=state.owners[root[pod]].subject, reason=reason)
 
     def _members(self, state: ClusterState) -> tuple[dict[str, list[int]], dict[str, list[int]]]:
-        """Rows of the pods of each Service and of each workload that no Service selects, by name.
+        """Return the pod rows of each Service, and of each workload that no Service selects.
 
-        What a loss of nodes does to pods is not known where their nodes are not.
+        For a node failure, objects with pods on unknown nodes are left out, because the effect on them is unknown.
         """
         services = {name: ever(periods) for name, periods in lasting_services(state).items()}
-        alone = workloads_without_service(state)
+        workloads = workloads_without_service(state)
         if self.loss.nodes and (unknown := pods_on_unknown_nodes(state)).any():
-            services, alone = (
-                {name: pods for name, pods in members.items() if not unknown[pods].any()}
-                for members in (services, alone)
+            services, workloads = (
+                {name: pods for name, pods in pods_by_name.items() if not unknown[pods].any()}
+                for pods_by_name in (services, workloads)
             )
-        return self.loss.of_namespace(services), self.loss.of_namespace(alone)
+        return self.loss.of_namespace(services), self.loss.of_namespace(workloads)
 
     def _on_unknown_nodes(self, known: Collection[str]) -> tuple[tuple[str, ...], tuple[dict[str, Any], ...]]:
-        """Services and workloads beside the *known* ones, and rows of those that go down as gxsim places their pods."""
+        """Return the Services and workloads that are not among the *known* ones because their nodes are unknown.
+
+        Also return the downtime rows of those that go down if their pods run where gxsim places them.
+        """
         if not self.loss.hidden.any():
             return (), ()
-        members = {name: ever(periods) for name, periods in lasting_services(self.state).items()}
-        members = self.loss.of_namespace({**workloads_without_service(self.state), **members})
-        members = {name: pods for name, pods in members.items() if name not in known}
-        after_loss = (since(series, self.loss.lost_s) for series in ready_series(self.timeline, members))
+        pods_by_name = {name: ever(periods) for name, periods in lasting_services(self.state).items()}
+        pods_by_name = self.loss.of_namespace({**workloads_without_service(self.state), **pods_by_name})
+        pods_by_name = {name: pods for name, pods in pods_by_name.items() if name not in known}
+        after_failure = (since(series, self.loss.lost_s) for series in ready_series(self.timeline, pods_by_name))
         down = {
             series.name: series
-            for series in after_loss
+            for series in after_failure
             if series.name in self.directly_down and not series.answering.all()
         }
         table = service_table([down[name] for name in sorted(down)], self.timeline.horizon_s, self.loss.health)
-        return (*sorted(down), *sorted(members.keys() - down)), tuple(table.rows())
+        return (*sorted(down), *sorted(pods_by_name.keys() - down)), tuple(table.rows())
 
     def _stopped(self) -> Iterator[str]:
-        """Workloads that no Service selects, and that had a ready pod before manifests scaled them to 0."""
+        """Yield the workloads without a Service that had a ready pod until a manifest scaled them to 0."""
         state = self.loss.start.state
-        having_pods = set(roots(state)[state.pod_active].tolist())
+        owners_with_pods = set(roots(state)[state.pod_active].tolist())
         for row, owner in enumerate(state.owners):
             name = owner.key
-            if owner.parent != NO_OWNER or row in having_pods or name not in self.loss.start.case.ran_before:
+            if owner.parent != NO_OWNER or row in owners_with_pods or name not in self.loss.start.case.ran_before:
                 continue
             if owner.kind not in ONLY_WITH_SERVICE and not any(
-                s.selects(owner.template) for s in state.cluster.services
+                service.selects(owner.template) for service in state.cluster.services
             ):
                 yield name
 
     def _starting(self, unready: Sequence[ServiceSeries]) -> dict[str, ServiceSeries]:
-        """Credit the *unready* whose start-up the failure interrupts with the endpoints they reach in the baseline."""
+        """Return the series of the *unready* objects whose start-up the failure interrupts, by name.
+
+        Each is credited with the endpoints that it reaches in the baseline, so that it counts as an outage.
+        """
         interrupted = {series.name: series for series in unready if series.name in self.directly_down}
         if not interrupted:
             return {}
-        members, alone = self._members(self._baseline.timeline.state)
-        pods = {name: rows for name, rows in (alone | members).items() if name in interrupted}
+        service_pods, workload_pods = self._members(self._baseline.timeline.state)
+        pods = {name: rows for name, rows in (workload_pods | service_pods).items() if name in interrupted}
         return {
             series.name: replace(interrupted[series.name], answering_at_start=int(series.answering.max()))
             for series in ready_series(self._baseline.timeline, pods)
         }
 
-    def _on_new_nodes(self, table: Table, members: Mapping[str, list[int]]) -> frozenset[str]:
-        """Names in *table* of what is without a ready pod until new nodes have started."""
-        column = next(iter(table.columns))
-        lasting = (
-            row[column] for row in table.rows() if row["none_s"] and (row["none_to_s"] or np.inf) >= self.loss.ends_s
+    def _on_new_nodes(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> frozenset[str]:
+        """Return the names in *table* that stay down only until a per-pod node starts, as on Fargate."""
+        name_column = next(iter(table.columns))
+        still_down = (
+            row[name_column]
+            for row in table.rows()
+            if row["none_s"] and (row["none_to_s"] or np.inf) >= self.loss.ends_s
         )
         return frozenset(
-            name for name in lasting if self.loss.get_own_nodes([pod for pod in members[name] if self.loss.ready[pod]])
+            name
+            for name in still_down
+            if self.loss.get_own_nodes([pod for pod in pods_by_name[name] if self.loss.ready[pod]])
         )
 
-    def _workloads(self, after_loss: Sequence[ServiceSeries], members: Mapping[str, list[int]]) -> Table:
-        """One row for each workload that no Service selects, from the series of its ready pods."""
+    def _workloads(self, workload_series: Sequence[ServiceSeries], workload_pods: Mapping[str, list[int]]) -> Table:
+        """Tabulate the ready pods and downtime of each workload that no Service selects."""
         rows = []
-        outages = service_table(list(after_loss), self.timeline.horizon_s).rows()
-        for series, row in zip(after_loss, outages, strict=True):
-            kind = kind_of(self.state, members[series.name][0])
+        downtimes = service_table(list(workload_series), self.timeline.horizon_s).rows()
+        for series, row in zip(workload_series, downtimes, strict=True):
+            kind = kind_of(self.state, workload_pods[series.name][0])
             rows.append(
                 {
                     "workload": series.name,
@@ -598,7 +693,7 @@ class _Answer:
                     "none_s": row["none_s"],
                     "none_from_s": row["none_from_s"],
                     "none_to_s": row["none_to_s"],
-                    "why": self.reasons.why(members[series.name], row) or "",
+                    "why": self.reasons.why(workload_pods[series.name], row) or "",
                 }
             )
         return WORKLOADS_WITHOUT_SERVICE.table(rows)
@@ -607,11 +702,11 @@ class _Answer:
         return is_in_namespace(name, self.loss.namespace)
 
     def _lost_voters(self) -> Table:
-        """Members that lose their log by the loss, and not without it."""
+        """Tabulate the members that lose their Raft log because of the failure."""
         voters = lost_voters(self.loss.health, self.loss.lost_s)
-        anyway = lost_voters(self._baseline, self.loss.lost_s).columns["pod"] if len(voters) else ()
+        in_baseline = lost_voters(self._baseline, self.loss.lost_s).columns["pod"] if len(voters) else ()
         return LOST_VOTERS.table(
-            row for row in voters.rows() if row["pod"] not in anyway and self._is_asked_for(row["pod"])
+            row for row in voters.rows() if row["pod"] not in in_baseline and self._is_asked_for(row["pod"])
         )
 
     @cached_property
@@ -629,5 +724,5 @@ def _with_remark(why: Reason | None, remark: str) -> Reason | str:
 
 
 def _failing(series: ServiceSeries) -> tuple[int, int]:
-    """How many of the endpoints that get connections are dead when the loss begins."""
+    """Return the number of dead endpoints that still receive connections when the failure begins, and the total."""
     return int(series.believed[0] - series.answering[0]), int(series.believed[0])

@@ -1,9 +1,9 @@
-"""The answer of ``lose`` as tables and facts, without a sentence."""
+"""The result of ``lose``, and the metrics that ``--runs`` compares across seeds."""
 
 from __future__ import annotations
 
 from collections import ChainMap
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -16,8 +16,29 @@ from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import Target
 from gxsim.model.base.table import Column, Table
 from gxsim.model.k8s.names import is_in_namespace
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage
+from gxsim.simulation.results.ranges import (
+    ALL,
+    DATA_LEFT,
+    DEGRADED,
+    DOWN,
+    FAILS_FOR_GOOD,
+    HANGS,
+    JOB,
+    LAST_BACK,
+    LOST_VOTER,
+    OUT_OF_MEMORY,
+    POD,
+    REFUSED,
+    REFUSED_FOR,
+    WORKLOAD,
+    Figure,
+    Figures,
+    figures_of,
+    harm,
+)
 from gxsim.simulation.results.services import SERVICES
 from gxsim.util.units import listed
 
@@ -27,100 +48,94 @@ SERVICES_AFTER_LOSS = replace(SERVICES, columns=(*SERVICES.columns, WHY), given_
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LossAnswer(Answer):
-    """The answer of ``lose`` as tables; times are seconds from the start, the loss begins at ``lost_s``.
+    """The result of ``lose``. All times are in seconds since the start of the simulation.
 
-    ``services`` and ``node_losses`` have the columns of a run, and ``why`` a Service has no ready endpoint;
-    ``workloads`` are those that no Service selects; ``lost_majorities`` stores with too few members to serve;
-    ``failed_jobs`` Jobs that are not tried again, ``failed_pods`` the
-    same of pods that run to completion without a Job; ``out_of_memory`` has those that are killed or evicted for want
-    of it; ``pods`` says what became of each pod; ``refused_by_webhooks`` whose new pods a lost webhook keeps out.
-    ``failing_objects`` has all that fails or may fail by the dependency graph, each with its first cause.
-    ``duration_s`` None is a loss without an end. Of several ``runs`` this is the first, with the ``ranges`` of all;
-    ``outage_runs`` of them have an outage.
-    ``jobs`` and ``cron_jobs`` are those of a run, up to ``played_s``.
+    With several ``runs``, the fields describe the first one. ``ranges`` and ``outage_runs`` cover all of them.
     """
 
     case: Case
-    state: ClusterState  # when the clock starts
+    state: ClusterState  # at time 0
     targets: tuple[Target, ...]
-    namespace: str  # the only one that the answer is about; empty for all
-    lost_s: float
-    duration_s: float | None
+    namespace: str  # limits the result; empty for all namespaces
+    lost_s: float  # when the failure begins
+    duration_s: float | None  # None means until repair
     outages: tuple[Outage, ...]  # caused by the failure, longest first
-    services: Table
-    workloads: Table
-    failing_objects: Table
-    callers_of_groups: frozenset[str]  # workloads that are stated to need a consensus group, and are no members
-    afterwards: Mapping[str, str]  # what keeps Services and workloads down once the loss is over, by name
-    outlasting: Mapping[str, str]  # why Services go on failing once they have a ready endpoint again, by name
-    returns: Table  # the order in which things come back, where most nodes are lost for a time
-    lags: Table  # of the probes that allow an age
-    degraded: Mapping[str, str]  # Services that lose a side function, with what they lack
-    lost_majorities: Table
-    lost_voters: Table  # members that start without their log
-    hanging: tuple[str, ...]  # workloads with a volume of a storage system without a majority, ready or not
-    failed_jobs: Table
-    failed_pods: Table
+    services: Table  # endpoints and downtime of each Service, with the cause
+    workloads: Table  # the same for workloads that no Service selects
+    failing_objects: Table  # everything that is down or at risk, with its root cause
+    callers_of_groups: frozenset[str]  # non-members that the Model declares dependent on a consensus group
+    afterwards: Mapping[str, str]  # why each Service or workload stays down after the repair
+    outlasting: Mapping[str, str]  # why each Service stays down although it has a ready endpoint again
+    returns: Table  # the order of recovery after a temporary failure of most nodes
+    lags: Table  # lag observed by probes that have a maximum age
+    degraded: Mapping[str, str]  # the optional dependency that each degraded Service lacks
+    lost_majorities: Table  # datastores that lose quorum
+    lost_voters: Table  # members that restart without their Raft log
+    hanging: tuple[str, ...]  # workloads with a volume on a storage system that lost quorum
+    failed_jobs: Table  # Jobs that fail permanently
+    failed_pods: Table  # run-to-completion pods without a Job that fail
     jobs: Table
     cron_jobs: Table
-    scalings: Table  # of autoscalers, from the loss on
-    hurt_jobs: frozenset[str]  # CronJobs, and Jobs without one, that fare otherwise than without the loss
-    played_s: float  # how long the cluster is followed, from the start
-    out_of_memory: Table
-    refused_by_webhooks: Table
-    missing_pods: Table  # those that are not replaced
-    not_restartable: Table  # the lost pods that could not have been created again before the loss either
-    refused_connections: Table | None  # what network policies refuse by the loss; None without policies
+    scalings: Table  # HPA decisions since the failure
+    hurt_jobs: frozenset[str]  # CronJobs and standalone Jobs whose problems differ from the baseline
+    played_s: float  # when the simulation ends
+    out_of_memory: Table  # pods that are OOMKilled or evicted under memory pressure
+    refused_by_webhooks: Table  # workloads whose new pods an unavailable webhook rejects
+    missing_pods: Table  # pods that are not replaced
+    not_restartable: Table  # affected pods that could not have been recreated before the failure either
+    refused_connections: Table | None  # newly denied by NetworkPolicies; None if there are no policies
     node_losses: Table
-    pods: Table
-    volumes: Table
+    pods: Table  # what happened to each affected pod
+    volumes: Table  # local volumes on the failed nodes
     host_paths: Table
     empty_dirs: Table
-    required_paths: Mapping[str, Sequence[str]]  # hostPaths without which new pods do not start, by workload
-    unknown_copies: tuple[str, ...]  # storage systems in the cluster that may have had all copies of a volume there
-    cluster_state_lost: bool  # whether no other node has the state of the cluster itself: all members of etcd ran there
-    unknown_volumes: int  # claims of pods on the lost nodes whose volume the input does not have
-    emptied: int  # pods whose emptyDir volumes lose their data
+    required_paths: Mapping[str, Sequence[str]]  # hostPaths that replacement pods need, by workload
+    unknown_copies: tuple[str, ...]  # in-cluster storage systems that may have no replica of a volume left
+    cluster_state_lost: bool  # all etcd members ran on the failed nodes
+    unknown_volumes: int  # PVCs of affected pods whose PV is not in the input
+    emptied: int  # pods that lose emptyDir data
     control_plane_down: bool
-    failing: Mapping[str, tuple[int, int]]  # connections that fail until the loss is noticed, as a fraction
-    anyway: tuple[str, ...]  # Services and workloads that have nothing ready at times without the loss, too
-    contending: tuple[str, ...]  # workloads whose pods compete for room that is enough for only some of them
-    partly_evicted: bool  # whether evictions ended when some of the lost nodes were emptied, and others not yet
-    on_new_nodes: frozenset[str]  # those whose new pods only wait for nodes that start with them
+    failing: Mapping[str, tuple[int, int]]  # (dead, total) endpoints of each Service until the failure is detected
+    anyway: tuple[str, ...]  # Services and workloads that also go down in the baseline
+    contending: tuple[str, ...]  # workloads that compete for capacity which suffices for only some of them
+    partly_evicted: bool  # evictions stopped after only some of the failed nodes were emptied
+    on_new_nodes: frozenset[str]  # Services and workloads that only wait for a per-pod node, as on Fargate
     beginning: Beginning
-    health: Health  # what worked when, with the timeline
-    stopped: tuple[str, ...]  # workloads without a Service that manifests beside the snapshot leave without a pod
-    starting: frozenset[str]  # Services and workloads that would have been ready a moment later
-    on_unknown_nodes: tuple[str, ...]  # Services and workloads with pods whose nodes the snapshot does not tell
+    health: Health  # the status of every object over time, with the Timeline
+    stopped: tuple[str, ...]  # workloads without a Service that the manifests scale to 0
+    starting: frozenset[str]  # Services and workloads whose start-up the failure interrupts
+    on_unknown_nodes: tuple[str, ...]  # Services and workloads whose pods the snapshot lacks
     down_as_placed: tuple[str, ...]  # those of them that go down if their pods run where gxsim places them
-    outages_as_placed: tuple[Mapping[str, Any], ...] = ()  # for how long, as rows like those of ``services``
-    at: str = ""  # the time of day that was asked for; empty for a loss at once
+    outages_as_placed: tuple[Mapping[str, Any], ...] = ()  # their downtime, as rows like those of ``services``
+    at: str = ""  # the requested time of day; empty for an immediate failure
     runs: int = 1
     ranges: Table | None = None
-    outage_runs: int = 0
+    outage_runs: int = 0  # number of runs that have an outage
     advice: Mapping[str, Table] = field(default_factory=dict)
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        """Every table by its name; ``advice`` and ``recovery_actions`` are worked out when they are read."""
-        return ChainMap(self.advice, super(LossAnswer, self).tables)  # type: ignore[arg-type]  # only read
+        """The tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
+        return ChainMap(self.advice, super(LossAnswer, self).tables)  # type: ignore[arg-type]  # never written to
 
     @property
     def unready_before(self) -> tuple[str, ...]:
-        """Services without a ready endpoint at the start, where the loss begins with it and is not what lasts."""
+        """The Services that are already down when an immediate failure begins, except those still starting."""
         unready = self.beginning.unready_services if self.lost_s == BEGIN_S else ()
         return tuple(name for name in unready if name not in self.starting)
 
     @property
     def down_before(self) -> tuple[str, ...]:
-        """Services without a ready endpoint just before the loss, whenever it begins."""
-        known = {row["service"]: row["answering_at_start"] for row in self.services.rows()}
-        later = (name for name in (*self.beginning.unready_services, *known) if not known.get(name))
-        return self.unready_before if self.lost_s == BEGIN_S else tuple(dict.fromkeys(later))
+        """The Services without a ready endpoint just before the failure, whenever it begins."""
+        if self.lost_s == BEGIN_S:
+            return self.unready_before
+        endpoints = {row["service"]: row["answering_at_start"] for row in self.services.rows()}
+        names = dict.fromkeys((*self.beginning.unready_services, *endpoints))
+        return tuple(name for name in names if not endpoints.get(name))
 
     @property
     def taken_down(self) -> tuple[str, ...]:
-        """What the manifests beside the snapshot leave without a ready endpoint, or pod, before anything is lost."""
+        """The Services and workloads that the manifests applied to the snapshot take down before the failure."""
         named = [name for name in (*self.beginning.taken_down, *self.stopped) if self._is_asked_for(name)]
         unready = [row["workload"] for row in self.workloads.rows() if not row["ready_before"]]
         return (*named, *(name for name in unready if name in self.case.ran_before))
@@ -130,23 +145,23 @@ class LossAnswer(Answer):
 
     @property
     def lost(self) -> list[dict[str, Any]]:
-        """Rows of the Services that lose their last ready endpoint, the longest first."""
+        """The rows of the Services that lose their last ready endpoint, longest downtime first."""
         return _without_endpoint(self.services, (*self.anyway, *self.unready_before))
 
     @property
     def lost_workloads(self) -> list[dict[str, Any]]:
-        """The same for workloads without a Service."""
+        """The rows of the workloads without a Service that lose their last ready pod, longest downtime first."""
         return _without_endpoint(self.workloads, self.anyway)
 
     @property
     def without_majority(self) -> list[dict[str, Any]]:
-        """Rows of the stores that have too few members to serve although some of their pods are ready."""
+        """The rows of the datastores that lose quorum although some of their pods are ready."""
         without_log = self.lost_voters.columns["group"]
         return [row for row in self.lost_majorities.rows() if row["fewest_ready"] or row["group"] in without_log]
 
     @property
     def without_some_data(self) -> dict[str, list[str]]:
-        """The Services that keep an endpoint and lose pods whose data no other has, with these pods."""
+        """The unavailable pods that hold unreplicated data, for each Service that keeps an endpoint."""
         without_endpoint, missing = {row["service"] for row in self.lost}, dict[str, list[str]]()
         for outage in self.outages:
             for pod, steps in self.health.unreplicated_pods.get(outage.vertex, {}).items():
@@ -162,7 +177,7 @@ class LossAnswer(Answer):
 
     @property
     def verdict(self) -> Verdict:
-        """Return the worst effect of the failure. It is at least OUTAGE exactly if ``is_outage``."""
+        """The worst effect of the failure. It is at least OUTAGE exactly if ``is_outage``."""
         verdict = derive_verdict(
             downtimes_s=[outage.downtime_s for outage in self.outages],
             is_degraded=bool(len(self.missing_pods) or len(self.out_of_memory) or self.degraded),
@@ -173,17 +188,45 @@ class LossAnswer(Answer):
 
     @property
     def runs_nothing(self) -> bool:
-        """Whether all pods and workloads of the input are left out, not modelled or refused: nothing survives."""
-        is_all_refused = len(self.beginning.refused) > 0 and not self.beginning.pods
-        return is_all_refused or not (self.case.cluster.pods or self.case.cluster.workloads)
+        """True if no pod runs at all, because every workload is left out, not modelled or rejected."""
+        is_all_rejected = len(self.beginning.refused) > 0 and not self.beginning.pods
+        return is_all_rejected or not (self.case.cluster.pods or self.case.cluster.workloads)
 
     def __repr__(self) -> str:
         names = listed([row["service"] for row in self.lost])
         return f"<Loss of {listed([target.name for target in self.targets])}; without a ready endpoint: {names}>"
 
 
-def _without_endpoint(table: Table, anyway: Sequence[str]) -> list[dict[str, Any]]:
-    """Rows that had a ready endpoint and have none for a while, but for those in *anyway*; the longest first."""
-    name = next(iter(table.columns))
-    rows = [row for row in table.rows() if row["none_s"] > 0 and row[name] not in anyway]
-    return sorted(rows, key=lambda row: (row["none_to_s"] is not None, -round(row["none_s"] / 60), row[name]))
+def _without_endpoint(table: Table, excluded: Sequence[str]) -> list[dict[str, Any]]:
+    """Return the rows with downtime, except for the *excluded* names, longest downtime first."""
+    name_column = next(iter(table.columns))
+    rows = [row for row in table.rows() if row["none_s"] > 0 and row[name_column] not in excluded]
+    return sorted(rows, key=lambda row: (row["none_to_s"] is not None, -round(row["none_s"] / 60), row[name_column]))
+
+
+def loss_figures(result: LossAnswer) -> Figures:
+    """Extract the metrics of one run for the table ``ranges``."""
+    metrics = figures_of(result.tables) | dict.fromkeys(_harms(result), 1.0)
+    for row in result.refused_by_webhooks.rows():
+        if row["created_s"] is not None:
+            metrics[Figure(WORKLOAD, row["workload"], REFUSED_FOR)] = row["created_s"] - row["refused_from_s"]
+    for row in result.returns.rows():
+        if row["after_s"] is not None and row["kind"] != NODE:
+            last_recovery = Figure(row["kind"], ALL, LAST_BACK)
+            metrics[last_recovery] = max(row["after_s"], metrics.get(last_recovery, row["after_s"]))
+    return metrics
+
+
+def _harms(result: LossAnswer) -> Iterator[Figure]:
+    """Yield a metric for each kind of damage that either occurs in a run or does not, such as an OOM kill."""
+    yield from (harm(GROUP, name, LOST_VOTER) for name in result.lost_voters.columns["group"])
+    yield from (harm(WORKLOAD, name, OUT_OF_MEMORY) for name in result.out_of_memory.columns["workload"])
+    yield from (harm(WORKLOAD, name, REFUSED) for name in result.refused_by_webhooks.columns["workload"])
+    yield from (harm(JOB, name, FAILS_FOR_GOOD) for name in result.failed_jobs.columns["job"])
+    yield from (harm(POD, name, FAILS_FOR_GOOD) for name in result.failed_pods.columns["pod"])
+    yield from (harm(WORKLOAD, name, HANGS) for name in result.hanging)
+    yield from (harm(SERVICE, name, DEGRADED) for name in result.degraded)
+    for table in (result.empty_dirs, result.host_paths):
+        yield from (harm(WORKLOAD, name, DATA_LEFT) for name in table.columns["workload"])
+    if result.control_plane_down:
+        yield harm(CONTROL_PLANE.kind, CONTROL_PLANE.key, DOWN)

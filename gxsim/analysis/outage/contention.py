@@ -1,4 +1,8 @@
-"""Pods that move at once to nodes with room for only some of them: which of them gets it is chance."""
+"""Find the workloads that compete for too little capacity after a node failure.
+
+Pods of equal priority reach the scheduler in arbitrary order, so a single run would present a random loser as certain.
+This module reschedules them in several orders instead.
+"""
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
@@ -13,73 +17,75 @@ from gxsim.kube.scheduler import Decision, Framework, Profile
 from gxsim.kube.state import ClusterState, workload_of
 from gxsim.util.rng import Streams
 
-FIRST_ORDERS, MOST_ORDERS = 3, 8  # that are tried; all where the first ones differ
+FIRST_ORDERS = 3  # always tried; the remaining orders are tried only if these disagree
+MOST_ORDERS = 8
 
 
-def contending(state: ClusterState, profile: Profile, lost: Collection[int], moving: Sequence[int]) -> list[str]:
-    """Workloads of which more or fewer pods find room, depending on which of the *moving* pods is tried first.
+def contending(
+    state: ClusterState, profile: Profile, failed_nodes: Collection[int], moving: Sequence[int]
+) -> list[str]:
+    """List the workloads whose number of Pending pods depends on the scheduling order of the *moving* pods.
 
-    These are the ones that some orders of the pods treat differently, and those that could change places with another.
-    *state* is that before the nodes *lost* are lost; it stays as it is.
+    *state* is the cluster before *failed_nodes* fail. It is not modified.
     """
-    losses: list[Rescheduling] = []
+    trials: list[Rescheduling] = []
     pending_counts: list[Counter[str]] = []
     for order in _orders(state, moving) if len(moving) > 1 else ():
-        loss = simulate_rescheduling(state, lost, profile, moving=order)
-        losses.append(loss)
-        pending_counts.append(Counter(workload_of(loss.state, decision.pod) for decision in loss.pending))
+        trial = simulate_rescheduling(state, failed_nodes, profile, moving=order)
+        trials.append(trial)
+        pending_counts.append(Counter(workload_of(trial.state, decision.pod) for decision in trial.pending))
         if len(pending_counts) == FIRST_ORDERS and all(pending == pending_counts[0] for pending in pending_counts):
             break
     names = {name for pending in pending_counts for name in pending}
-    contending = {name for name in names if len({pending[name] for pending in pending_counts}) > 1}
-    for loss in losses[:FIRST_ORDERS]:
-        _add_exchangeable(loss, profile, contending)
-    return sorted(contending)
+    contenders = {name for name in names if len({pending[name] for pending in pending_counts}) > 1}
+    for trial in trials[:FIRST_ORDERS]:
+        _add_exchangeable(trial, profile, contenders)
+    return sorted(contenders)
 
 
 def _orders(state: ClusterState, pods: Sequence[int]) -> Iterator[list[int]]:
-    """*pods* from small to large, from large to small, as they are, and in some orders by chance."""
-    free = np.maximum(state.allocatable.max(axis=0), 1)
-    shares = {pod: float((state.template_requests[state.pod_template[pod]] / free).max()) for pod in pods}
-    growing = sorted(pods, key=lambda pod: shares[pod])
-    chance = Streams(0).take("plan/contention")
-    by_chance = ([pods[index] for index in chance.permutation(len(pods))] for _ in range(MOST_ORDERS - FIRST_ORDERS))
-    yield from (growing, growing[::-1], list(pods), *by_chance)
+    """Yield *pods* smallest first, largest first, as given, and then in random orders."""
+    largest_node = np.maximum(state.allocatable.max(axis=0), 1)
+    shares = {pod: float((state.template_requests[state.pod_template[pod]] / largest_node).max()) for pod in pods}
+    ascending = sorted(pods, key=lambda pod: shares[pod])
+    rng = Streams(0).take("plan/contention")
+    shuffled = ([pods[index] for index in rng.permutation(len(pods))] for _ in range(MOST_ORDERS - FIRST_ORDERS))
+    yield from (ascending, ascending[::-1], list(pods), *shuffled)
 
 
 def _turn(state: ClusterState, pod: int) -> tuple[int, float]:
-    """Pods for which this is equal come in any order: their priority, and how long they stay on unreachable nodes."""
+    """Return the pod's priority and its toleration of an unreachable node. Pods with equal keys come in any order."""
     template = state.templates[state.pod_template[pod]]
     return template.priority, toleration_s(template.tolerations, [UNREACHABLE])
 
 
-def _add_exchangeable(loss: Rescheduling, profile: Profile, contending: set[str]) -> None:
-    """Add to *contending* the workloads of pods without a node that fit in the place of one that moved, and its own.
+def _add_exchangeable(trial: Rescheduling, profile: Profile, contenders: set[str]) -> None:
+    """Add to *contenders* the workloads whose Pending pods fit in place of a rescheduled pod.
 
-    Each pod that moved leaves its node for a moment, in the state of *loss*.
+    The rescheduled pod's workload is added too if it then fits nowhere. The state of *trial* is changed temporarily.
     """
-    state = loss.state
+    state = trial.state
     framework = Framework(state, replace(profile, preemption=False))
-    waiting = {(workload_of(state, decision.pod), _turn(state, decision.pod)): decision for decision in loss.pending}
-    moved = {(workload_of(state, pod), int(state.pod_node[pod])): pod for _, pod in loss.moved}
+    waiting = {(workload_of(state, decision.pod), _turn(state, decision.pod)): decision for decision in trial.pending}
+    moved = {(workload_of(state, pod), int(state.pod_node[pod])): pod for _, pod in trial.moved}
     for (name, node), pod in moved.items():
         rivals = [
             key
             for key, decision in waiting.items()
-            if key[1] == _turn(state, pod) and not {name, key[0]} <= contending and _may_help(decision, node)
+            if key[1] == _turn(state, pod) and not {name, key[0]} <= contenders and _may_help(decision, node)
         ]
         if not rivals:
             continue
-        leaving = recreate(state, pod)
+        displaced = recreate(state, pod)
         for key in rivals:
             decision = framework.decide(waiting[key].pod)
             if decision.scheduled:
                 framework.bind(decision.pod, decision.node)
-                contending |= {key[0]} if framework.decide(leaving).scheduled else {key[0], name}
+                contenders |= {key[0]} if framework.decide(displaced).scheduled else {key[0], name}
                 waiting[key] = replace(waiting[key], pod=recreate(state, decision.pod))
-        framework.bind(leaving, node)
+        framework.bind(displaced, node)
 
 
 def _may_help(decision: Decision, node: int) -> bool:
-    """Whether a pod without a node might fit on *node* if others left it."""
+    """Return True if the Pending pod might fit on *node* once other pods leave it."""
     return decision.diagnosis is not None and bool(decision.diagnosis.resolvable()[node])

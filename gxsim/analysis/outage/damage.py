@@ -110,9 +110,11 @@ class Damage:
 
     def beyond(self, singles: Mapping[str, "Damage"]) -> tuple[AnyOutage, ...]:
         """Return the outages that none of its nodes causes alone, or only temporarily. *singles* is keyed by node."""
-        alone = [outage for node in self.nodes if node in singles for outage in singles[node].outages]
-        known = {(outage.vertex, False) for outage in alone}
-        known |= {(outage.vertex, outage.is_permanent or isinstance(outage, ScreenedOutage)) for outage in alone}
+        single_outages = [outage for node in self.nodes if node in singles for outage in singles[node].outages]
+        known = {(outage.vertex, False) for outage in single_outages}
+        known |= {
+            (outage.vertex, outage.is_permanent or isinstance(outage, ScreenedOutage)) for outage in single_outages
+        }
         return tuple(outage for outage in self.outages if (outage.vertex, outage.is_permanent) not in known)
 
 
@@ -159,17 +161,17 @@ def screen_damage(sweep: FailureSweep, failure: Failure, singles: Mapping[int, D
     """Predict the damage of *failure* from the graph, reusing what is known about its nodes in *singles*."""
     screen, model = sweep.screen, sweep.start.case.model
     impact = screen.impact(failure.nodes)
-    alone = [singles[node] for node in failure.nodes if node in singles]
-    down, at_risk = screen.added_outages(failure) if alone else (impact.down, impact.at_risk)
+    single_damages = [singles[node] for node in failure.nodes if node in singles]
+    down, at_risk = screen.added_outages(failure) if single_damages else (impact.down, impact.at_risk)
 
     def in_scope(vertices: Iterable[Vertex]) -> Iterator[Vertex]:
         return (vertex for vertex in vertices if concerns(namespace, vertex.kind, vertex.key, model))
 
     outages: dict[Vertex, AnyOutage] = {vertex: ScreenedOutage(vertex) for vertex in in_scope(down)}
-    inherited = (outage for damage in alone for outage in damage.outages)
+    inherited = (outage for damage in single_damages for outage in damage.outages)
     outages |= {outage.vertex: outage for outage in sorted(inherited, key=lambda outage: outage.observed_s)}
     may_fail = {vertex.key for vertex in in_scope(at_risk) if vertex.kind == SERVICE}
-    may_fail.update(name for damage in alone for name in damage.may_fail)
+    may_fail.update(name for damage in single_damages for name in damage.may_fail)
     return Damage(
         failure=failure,
         nodes=_node_names(sweep, failure),
@@ -192,19 +194,25 @@ def _node_names(sweep: FailureSweep, failure: Failure) -> tuple[str, ...]:
 
 
 def _rank(outages: Iterable[AnyOutage], dependents: Counter[str]) -> tuple[AnyOutage, ...]:
-    """Keep Services, quorums and workloads, in that order. Paths, channels and DNS follow from these."""
-    first = (SERVICE, *QUORUM_KINDS)
+    """Keep the outages of Services, quorums and workloads, sorted in that order and then worst first.
+
+    Outages of request paths, channels and DNS follow from these.
+    """
+    leading_kinds = (SERVICE, *QUORUM_KINDS)
 
     def order(outage: AnyOutage) -> tuple[int, bool, int, int, str]:
         vertex = outage.vertex
-        group = first.index(vertex.kind) if vertex.kind in first else len(first)
+        group = leading_kinds.index(vertex.kind) if vertex.kind in leading_kinds else len(leading_kinds)
         return group, not outage.is_permanent, -dependents[vertex.written], -round(outage.observed_s), vertex.key
 
-    unsafe = (outage for outage in outages if outage.vertex.kind in first or outage.vertex.kind not in CALLED_KINDS)
+    unsafe = (
+        outage for outage in outages if outage.vertex.kind in leading_kinds or outage.vertex.kind not in CALLED_KINDS
+    )
     return tuple(sorted(unsafe, key=order))
 
 
 def _outage_metrics(health: Health, outages: Sequence[Outage]) -> dict[str, Any]:
+    """Compute the cells of the table ``survival`` that count and time the outages."""
     services = [outage for outage in outages if outage.kind == OutageKind.SERVICE]
     caused = (outage for outage in services if not outage.is_preexisting)
     longest = max(caused, key=lambda outage: (outage.observed_s, outage.is_direct), default=None)
@@ -221,6 +229,7 @@ def _outage_metrics(health: Health, outages: Sequence[Outage]) -> dict[str, Any]
 def _endpoint_metrics(
     sweep: FailureSweep, failure: Failure, health: Health, *, caused: Sequence[Outage], namespace: str
 ) -> dict[str, Any]:
+    """Compute the cells of the table ``survival`` on role failover, webhooks and detection time."""
     state = sweep.start.state
     changed = (series for series in health.services if len(series.times_s) > 1 or series.undetected[0])
     rows = list(service_table([since(series, sweep.begin_s) for series in changed], health.timeline.horizon_s).rows())
@@ -236,6 +245,7 @@ def _endpoint_metrics(
 
 
 def _count_missing_pods(tables: RunTables, namespace: str) -> int:
+    """Count how many fewer pods are serving at the end than at the start, summed over workloads."""
     return sum(
         max(at_start - at_end, 0)
         for owner, at_start, at_end in zip(tables.state.owners, *answering_by_owner(tables.timeline), strict=True)
@@ -262,8 +272,8 @@ def _node_metrics(tables: RunTables, failure: Failure) -> dict[str, Any]:
     metrics, overloads = dict[str, Any](), []
     for load in KINDS_OF_LOAD:
         nodes = remaining[tables.load.has_usage[-1, remaining]] if load == "usage" else remaining
-        amounts, offered = tables.load.loads[load][-1, nodes, :2], capacity(tables.state)[nodes, :2]
-        percent = np.divide(100.0 * amounts, offered, out=np.zeros(amounts.shape), where=offered != 0)
+        amounts, allocatable = tables.load.loads[load][-1, nodes, :2], capacity(tables.state)[nodes, :2]
+        percent = np.divide(100.0 * amounts, allocatable, out=np.zeros(amounts.shape), where=allocatable != 0)
         is_unknown = load == "usage" and not len(nodes)
         metrics[f"{load}_percent"] = None if is_unknown else float(percent.max(initial=0.0))
         for resource, shares in zip(("cpu", "memory"), percent.T, strict=True):

@@ -1,4 +1,4 @@
-"""What a loss or a drain ends before it is done, and that does not come back: Jobs that fail for good, pods alone."""
+"""Find the Jobs and run-to-completion pods that a failure or drain ends prematurely."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
@@ -19,7 +19,7 @@ from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.k8s.pod import OwnerReference
 from gxsim.simulation.results.cron_jobs import job_tables
 
-JOB_ENDS = {  # reasons of a Job's condition Failed, by the fields that decide them
+JOB_ENDS = {  # the Job field behind each reason of the condition Failed
     "BackoffLimitExceeded": "backoffLimit",
     "DeadlineExceeded": "activeDeadlineSeconds",
     "PodFailurePolicy": "podFailurePolicy",
@@ -51,94 +51,98 @@ FAILED_PODS = TableSchema(
 
 
 def job_ends(events: Iterable[Event]) -> Iterator[Event]:
-    """Those of *events* that say that a Job has failed for good, the first of each Job, with the reason of its end.
+    """Iterate over the first Event of each Job that marks its permanent failure, with the failure's reason.
 
-    That is decided at FailureTarget; the condition Failed does not come while a pod is terminating on a lost node.
+    FailureTarget counts too, because the condition Failed is not set while a pod is Terminating on a failed node.
     """
-    ends: dict[str, Event] = {}
+    by_job: dict[str, Event] = {}
     for event in events:
         reason = event.related if event.reason == FAILURE_TARGET else event.reason
         if event.kind == "Job" and reason in JOB_ENDS:
-            ends.setdefault(event.name, event._replace(reason=reason))
-    return iter(ends.values())
+            by_job.setdefault(event.name, event._replace(reason=reason))
+    return iter(by_job.values())
 
 
-def failed_jobs(loss: PlayedLoss) -> Table:
-    """Jobs that fail for good after the loss and not without it."""
-    certain, possible = _ends_after(loss, loss.future), _possible_ends(loss)
-    anyway = {event.name for event in job_ends(loss.quiet.timeline.events)} if certain or possible else set()
+def failed_jobs(failure: PlayedLoss) -> Table:
+    """Tabulate the Jobs that fail permanently after the failure but not in the baseline."""
+    certain, possible = _ends_after(failure, failure.future), _possible_ends(failure)
+    in_baseline = {event.name for event in job_ends(failure.quiet.timeline.events)} if certain or possible else set()
     return FAILED_JOBS.table(
         {
             "job": name,
-            "failed_s": end.time_s,
-            "decided_by": JOB_ENDS[end.reason],
+            "failed_s": event.time_s,
+            "decided_by": JOB_ENDS[event.reason],
             "still_runs": True if name in certain else None,
         }
-        for name, end in sorted({**possible, **certain}.items(), key=itemgetter(0))
-        if name not in anyway
+        for name, event in sorted({**possible, **certain}.items(), key=itemgetter(0))
+        if name not in in_baseline
     )
 
 
-def _ends_after(loss: PlayedLoss, future: Future) -> dict[str, Event]:
-    """Ends of Jobs that fail for good after the loss of *future*, by name."""
-    ends = [event for event in job_ends(future.timeline.events) if event.time_s >= loss.lost_s]
-    return {event.name: event for event in ends if is_in_namespace(event.name, loss.namespace)}
+def _ends_after(failure: PlayedLoss, run: Future) -> dict[str, Event]:
+    """Map each Job that fails permanently in *run*, once the failure has begun, to its Event."""
+    events = [event for event in job_ends(run.timeline.events) if event.time_s >= failure.lost_s]
+    return {event.name: event for event in events if is_in_namespace(event.name, failure.namespace)}
 
 
-def _possible_ends(loss: PlayedLoss) -> dict[str, Event]:
-    """The same of Jobs that may be over before a later loss, as nothing shows how long they run.
+def _possible_ends(failure: PlayedLoss) -> dict[str, Event]:
+    """Find the Jobs with an unknown run time that fail if they still run when a delayed failure begins.
 
-    Those of a CronJob have its name: which of them still runs is not known. What takes for ever misses its
-    deadline, too, so that this says nothing.
+    They are simulated as endless, so a missed deadline means nothing and is ignored. A CronJob's Jobs are reported
+    under its name, because it is unknown which of them would be running.
     """
-    notes = loss.start.state.notes
-    if loss.lost_s == BEGIN_S or not any(n.about == ABOUT_RUN_TIMES and n.category == UNKNOWN for n in notes):
+    notes = failure.start.state.notes
+    if failure.lost_s == BEGIN_S or not any(
+        note.about == ABOUT_RUN_TIMES and note.category == UNKNOWN for note in notes
+    ):
         return {}
-    future = next(play(loss.start.with_endless_jobs(), (), [loss.future.loss]))
-    ends, owners = _ends_after(loss, future), future.state.owners
+    run = next(play(failure.start.with_endless_jobs(), (), [failure.future.loss]))
+    events, owners = _ends_after(failure, run), run.state.owners
     jobs = {owner.key: owner for owner in owners if owner.kind == "Job"}
-    tops = {name: job if job.parent == NO_OWNER else owners[job.parent] for name, job in jobs.items()}
-    return {tops[name].key: end for name, end in ends.items() if end.reason != "DeadlineExceeded"}
+    top_owners = {name: job if job.parent == NO_OWNER else owners[job.parent] for name, job in jobs.items()}
+    return {top_owners[name].key: event for name, event in events.items() if event.reason != "DeadlineExceeded"}
 
 
-def jobs_after(loss: PlayedLoss, future: Future) -> list[Table]:
-    """The tables ``jobs`` and ``cron_jobs`` of a *future* of *loss*, of the namespace that is asked for."""
-    case = loss.start.case
+def jobs_after(failure: PlayedLoss, run: Future) -> list[Table]:
+    """Build the tables ``jobs`` and ``cron_jobs`` of *run*, limited to the failure's namespace."""
+    case = failure.start.case
     return [
-        table.schema.table(row for row in table.rows() if is_in_namespace(row[name], loss.namespace))
+        table.schema.table(row for row in table.rows() if is_in_namespace(row[name], failure.namespace))
         for table, name in zip(
-            job_tables(future.timeline, case.model, case.began_unix_s), ("job", "cron_job"), strict=True
+            job_tables(run.timeline, case.model, case.began_unix_s), ("job", "cron_job"), strict=True
         )
     ]
 
 
-def hurt_jobs(loss: PlayedLoss, jobs: Table, cron_jobs: Table) -> frozenset[str]:
-    """Names of the CronJobs, and of the Jobs without one, that have other setbacks than without the loss."""
-    setbacks = _setbacks(jobs, cron_jobs)
-    anyway = _setbacks(*jobs_after(loss, loss.quiet)) if setbacks else {}
-    return frozenset(name for name in setbacks if setbacks[name] != anyway.get(name))
+def hurt_jobs(failure: PlayedLoss, jobs: Table, cron_jobs: Table) -> frozenset[str]:
+    """Return the names of the CronJobs and standalone Jobs whose problems differ from those in the baseline."""
+    problems = _setbacks(jobs, cron_jobs)
+    in_baseline = _setbacks(*jobs_after(failure, failure.quiet)) if problems else {}
+    return frozenset(name for name in problems if problems[name] != in_baseline.get(name))
 
 
 def _setbacks(jobs: Table, cron_jobs: Table) -> dict[str, Counter[tuple[str, str]]]:
-    """How often what went otherwise than planned, by CronJob or Job without one."""
-    setbacks = defaultdict[str, Counter[tuple[str, str]]](Counter)
+    """Count failures, skipped starts and late starts by (outcome, reason), per CronJob or standalone Job."""
+    problems = defaultdict[str, Counter[tuple[str, str]]](Counter)
     for job in jobs.rows():
         if job["why"] or job["failed_pods"]:
-            setbacks[job["cron_job"] or job["job"]][job["outcome"], job["why"]] += 1
+            problems[job["cron_job"] or job["job"]][job["outcome"], job["why"]] += 1
     for cron in cron_jobs.rows():
         for column in ("skipped", "late"):
             if cron[column] and not cron["skipped_suspended"]:
-                setbacks[cron["cron_job"]][column, cron[f"why_{column}"]] = cron[column]
-    return setbacks
+                problems[cron["cron_job"]][column, cron[f"why_{column}"]] = cron[column]
+    return problems
 
 
 def failed_pods(timeline: Timeline, lost_s: float, namespace: str = "") -> Table:
-    """Pods that ran to completion until *lost_s*, and have failed or are being deleted when the run ends."""
+    """Tabulate the run-to-completion pods that ran at *lost_s* and are failed, deleted or cut off at the end."""
     state = timeline.state
-    ran = (timeline.at("pod_phase", lost_s) == PHASE_RUNNING) & (timeline.at("pod_terminating", lost_s) == 0)
-    away = (state.pod_node != PENDING) & (state.node_down[state.pod_node] > 0)
-    gone = (state.pod_phase == PHASE_FAILED) | state.pod_terminating | away
-    failed = [pod for pod in np.flatnonzero(one_off_pods(state) & ran & gone).tolist() if not returns(state, pod)]
+    was_running = (timeline.at("pod_phase", lost_s) == PHASE_RUNNING) & (timeline.at("pod_terminating", lost_s) == 0)
+    on_failed_node = (state.pod_node != PENDING) & (state.node_down[state.pod_node] > 0)
+    has_ended = (state.pod_phase == PHASE_FAILED) | state.pod_terminating | on_failed_node
+    failed = [
+        pod for pod in np.flatnonzero(one_off_pods(state) & was_running & has_ended).tolist() if not returns(state, pod)
+    ]
     rows = []
     for pod in sorted(failed, key=state.pod_key):
         if is_in_namespace(state.pod_key(pod), namespace):
@@ -149,13 +153,13 @@ def failed_pods(timeline: Timeline, lost_s: float, namespace: str = "") -> Table
 
 
 def controller(state: ClusterState, pod: int) -> str:
-    """``Workflow ci/build`` for a *pod* of the input that runs to completion; empty where it has no controller."""
+    """Describe the controller of an input pod, such as ``Workflow ci/build``; empty if it has none."""
     owner = _reference(state, pod)
     return f"{owner.kind} {state.templates[state.pod_template[pod]].namespace}/{owner.name}" if owner else ""
 
 
 def returns(state: ClusterState, pod: int) -> bool:
-    """Whether *pod* serves its node, and is made anew with it."""
+    """Return True if the pod's controller recreates it when its node recovers."""
     owner = _reference(state, pod)
     return owner is not None and owner.returns_with_node
 

@@ -53,9 +53,10 @@ class Impact:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class _Replicas:
-    """The ready pods of *subject* per node, of which it can lose *spare*.
+    """The ready pods of *subject* per node. It stays up if at most *spare* of them fail.
 
-    *unsteady* counts its pods that are unready or change in the baseline. A loss of data does not propagate.
+    *unsteady* counts its pods that are unready or change in the baseline. *is_data* marks a pod with unreplicated data,
+    whose failure does not propagate.
     """
 
     subject: Vertex | Dependency
@@ -92,19 +93,19 @@ class FailureScreen:
 
     def impact(self, nodes: Nodes) -> Impact:
         """Return what goes down when *nodes* fail, leaving out what is down already."""
-        lost = frozenset(
+        failed = frozenset(
             replicas for replicas in self._touched(nodes) if replicas.count_on(nodes) > replicas.spare >= 0
         )
-        if lost not in self._impacts:
-            self._impacts[lost] = self._propagate(lost)
-        return self._impacts[lost]
+        if failed not in self._impacts:
+            self._impacts[failed] = self._propagate(failed)
+        return self._impacts[failed]
 
     def added_outages(self, failure: Failure) -> tuple[frozenset[Vertex], frozenset[Vertex]]:
         """Return what is down and what is at risk. For a set of nodes, leave out what one of them causes alone."""
         impact = self.impact(failure.nodes)
         down, at_risk = impact.down, impact.at_risk
-        for alone in self._impacts_alone(failure):
-            down, at_risk = down - alone.down, at_risk - alone.at_risk
+        for single in self._impacts_alone(failure):
+            down, at_risk = down - single.down, at_risk - single.at_risk
         return down, at_risk
 
     def is_exact(self, nodes: Nodes) -> bool:
@@ -125,11 +126,11 @@ class FailureScreen:
         """Return the strongest reason to simulate *failure*."""
         if any(self.added_outages(failure)):
             return Risk.OUTAGE
-        impact, alone = self.impact(failure.nodes), self._impacts_alone(failure)
-        if self.may_hide_outages(failure.nodes) or (impact.has_dependents and not alone):
+        impact, single_impacts = self.impact(failure.nodes), self._impacts_alone(failure)
+        if self.may_hide_outages(failure.nodes) or (impact.has_dependents and not single_impacts):
             return Risk.HIDDEN_OUTAGE
         blockers = impact.broken & self._start_dependencies
-        if any(single.down and blockers - single.broken for single in alone):
+        if any(single.down and blockers - single.broken for single in single_impacts):
             return Risk.LONGER_OUTAGE
         if self._capacity.all_pods_fit(failure.nodes):
             return Risk.NONE
@@ -155,19 +156,22 @@ class FailureScreen:
         return {tuple(sorted(pair)) for pair in pairs if pair[0] != pair[1]}
 
     def _touched(self, nodes: Nodes) -> set[_Replicas]:
+        """Return the replica groups that have a pod on any of *nodes*."""
         return {replicas for node in nodes for replicas in self._on_node[node]}
 
     def _impacts_alone(self, failure: Failure) -> list[Impact]:
+        """Return the impact of each node on its own if *failure* is a set of nodes, otherwise nothing."""
         return [self.impact((node,)) for node in failure.nodes] if failure.kind == FailureKind.NODES else []
 
-    def _propagate(self, lost: Collection[_Replicas]) -> Impact:
-        subjects = [replicas.subject for replicas in lost if not replicas.is_data]
+    def _propagate(self, failed: Collection[_Replicas]) -> Impact:
+        """Compute the impact on the graph when the *failed* replica groups go down."""
+        subjects = [replicas.subject for replicas in failed if not replicas.is_data]
         vertices = {subject for subject in subjects if isinstance(subject, Vertex)}
         cut = [subject for subject in subjects if isinstance(subject, Dependency)]
         has_dependents = bool(cut) or any(not vertices.issuperset(self._graph.needed_by(vertex)) for vertex in vertices)
         states = failing_without(self._graph, vertices, cut=cut, down=self._down_before) if has_dependents else {}
         dependents = {vertex for vertex in states.keys() - vertices if vertex in self._graph.workloads}
-        states |= {replicas.subject: FAILS for replicas in lost if isinstance(replicas.subject, Vertex)}
+        states |= {replicas.subject: FAILS for replicas in failed if isinstance(replicas.subject, Vertex)}
         worse = {
             vertex for vertex, status in states.items() if status >= MAY_FAIL and status > self._before.get(vertex, 0)
         }
@@ -181,6 +185,7 @@ class FailureScreen:
         )
 
     def _list_replicas(self) -> Iterator[_Replicas]:
+        """Yield the replica group of every object or dependency that a node failure can break."""
         state, intrinsic = self._state, self._baseline.own
         times_s, changed, _ = intrinsic.answering
         unready = np.flatnonzero(state.pod_active & ~state.pod_ready & (state.pod_node != PENDING))
@@ -203,14 +208,16 @@ class FailureScreen:
         return Counter(self._pod_nodes[pod] for pod in pods if self._pod_nodes[pod] != PENDING)
 
     def _nodes_in_baseline(self, pods: Collection[int]) -> set[int]:
+        """Return the nodes on which *pods* end up in the baseline run."""
         return set(self._baseline.timeline.state.pod_node[list(pods)].tolist()) - {PENDING}
 
     def _list_alternatives(self) -> Iterator[Collection[Vertex | Dependency]]:
+        """Yield each set of dependencies or backends of which one is enough."""
         for vertex in self._graph.vertices:
             for group in grouped(self._graph.needs(vertex)):
                 if len(group) > 1:
                     yield [*group, *(dependency.target for dependency in group)]
-        yield from (refusal.reached for refusal in self._graph.restrictions.refused.values())
+        yield from (denied.reached for denied in self._graph.restrictions.refused.values())
 
     @cached_property
     def _capacity(self) -> "_CapacityBounds":
@@ -226,8 +233,8 @@ class FailureScreen:
     def _sensitive_nodes(self) -> set[int]:
         """The nodes of replicas that are not interchangeable, because of NetworkPolicies, latency or leadership."""
         graph = self._graph
-        refused = graph.restrictions.refused.keys() - graph.restrictions.removed
-        vertices = {vertex for dependency in refused for vertex in (dependency.source, dependency.target)}
+        denied = graph.restrictions.refused.keys() - graph.restrictions.removed
+        vertices = {vertex for dependency in denied for vertex in (dependency.source, dependency.target)}
         if self._state.cluster.network_policies or has_far_links(self._case.model):
             vertices.update(graph.of_kind(GROUP))
         nodes = {node for replicas in self._replicas if replicas.subject in vertices for node in replicas.per_node}
@@ -277,6 +284,7 @@ class _CapacityBounds:
         return bool((arriving > self._unused).any())
 
     def _displaced(self, node: int) -> _Displaced:
+        """Summarise the priority and memory of the pods that a failure of *node* displaces."""
         if node not in self._by_node:
             pods = [pod for pod in pods_on(self._state, (node,)) if is_reschedulable(self._state, pod, (node,))]
             self._by_node[node] = _Displaced(

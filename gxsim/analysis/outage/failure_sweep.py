@@ -26,7 +26,7 @@ from gxsim.simulation.dependencies.workloads import TO_AN_END
 from gxsim.simulation.engine.components import ETCD
 
 Result = TypeVar("Result")
-MAX_EXHAUSTIVE = 64  # so few failures of one kind are all simulated, whatever the screen says
+MAX_EXHAUSTIVE = 64  # up to this many failures of one kind are all simulated, whatever the screen says
 MAX_ENUMERATED = 5_000  # sets of nodes that are screened one by one: all pairs of 100 nodes
 
 
@@ -84,7 +84,7 @@ class FailureSweep:
 
     @cached_property
     def begin_s(self) -> float:
-        """When each failure begins."""
+        """The time at which each failure begins."""
         if self._warm_up_s == BEGIN_S:
             return BEGIN_S
         times_s, pods, _ = self.baseline.own.answering
@@ -140,8 +140,8 @@ class FailureSweep:
     def run(self, faults: Sequence[Fault], horizon_s: float) -> Health:
         """Simulate arbitrary *faults* from the same initial state."""
         gc.collect(1)  # the previous run is full of reference cycles, and the collector may be paused
-        future = next(play(self.start, (), [Loss(faults=tuple(faults), horizon_s=horizon_s)]))
-        return Health(future.timeline, self.start.case.model)
+        run = next(play(self.start, (), [Loss(faults=tuple(faults), horizon_s=horizon_s)]))
+        return Health(run.timeline, self.start.case.model)
 
     def find_outages(self, health: Health, **options: Any) -> list[Outage]:
         """Call ``find_outages`` on a run of this sweep, with its baseline and start time."""
@@ -167,6 +167,7 @@ class FailureSweep:
         next(pending, None)  # joblib warns about a generator that is not exhausted
 
     def _end_s(self, begin_s: float) -> float:
+        """Return the horizon of a run whose failure begins at *begin_s*."""
         return loss.horizon_s(begin_s, self.duration_s) if self._horizon_s is None else self._horizon_s
 
 
@@ -185,4 +186,5 @@ def build_faults(state: ClusterState, failure: Failure, at_s: float, duration_s:
 
 
 def _run_key(failure: Failure) -> Hashable:
+    """Return a key that is equal for failures of the same nodes."""
     return failure.nodes or failure

@@ -1,4 +1,4 @@
-"""One loss on the clock, and what became of the pods that it took: what all explanations of ``lose`` rest on."""
+"""Simulate one failure and track what happens to the affected pods. All explanations of ``lose`` build on this."""
 
 from __future__ import annotations
 
@@ -30,20 +30,34 @@ from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.pods import key_of_pod
 
-LOOK_S = 3600.0  # how long a loss without an end is followed
-RECOVERY_S = 1800.0  # how long the cluster is followed after the end of a loss
-LONGEST_NAME = 24  # of a node in the reason for an outage
+LOOK_S = 3600.0  # how long a failure that is never repaired is simulated
+RECOVERY_S = 1800.0  # how long the simulation continues after a repair
+LONGEST_NAME = 24  # longer node names are left out of outage reasons
 
 
 class Missing(NamedTuple):
-    """Why a workload's pods are not made anew while the loss lasts."""
+    """Why a pod is not replaced while the failure lasts."""
 
     cause: Cause
     why: Reason | str
 
 
 class PlayedLoss:
-    """The loss of *targets* from *lost_s* on, and the same time without it."""
+    """The simulated failure of *targets* at *lost_s*. The run happens when the object is constructed.
+
+    Further runs, such as the baseline, are simulated on demand. Pods and nodes are identified by their rows.
+
+    Attributes
+    ----------
+    nodes, failed_pods
+        The nodes that stop, and the pods that are made unresponsive.
+    ends_s
+        When the failure is repaired; inf if *duration_s* is None.
+    state, timeline
+        The cluster at the end of the run, and what the run recorded.
+    ready, unready
+        Masks of the pods that were serving just before the failure, and of those that ran without serving.
+    """
 
     def __init__(
         self, start: Start, targets: tuple[Target, ...], lost_s: float, duration_s: float | None, namespace: str
@@ -59,38 +73,39 @@ class PlayedLoss:
         self._after: dict[float, list[dict[str, Any]]] = {}
 
     def _play(self, duration_s: float | None, table_names: Sequence[str], *, until_s: float = 0.0) -> Future:
+        """Simulate the failure with the given duration, up to *until_s* or else the default horizon."""
         faults = faults_of(self.start.state, self.targets, self.lost_s, duration_s)
-        loss = Loss(faults=faults, horizon_s=until_s or horizon_s(self.lost_s, duration_s))
-        return next(play(self.start, (), [loss], table_names))
+        spec = Loss(faults=faults, horizon_s=until_s or horizon_s(self.lost_s, duration_s))
+        return next(play(self.start, (), [spec], table_names))
 
     def _ready_before(self) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
-        """(pods,) those that answered just before the loss, and those that ran and did not.
+        """Return masks of the pods that were serving just before the failure, and of those running but not serving.
 
-        A pod that is being deleted is no replica any more.
+        Terminating pods are in neither, as they no longer count as replicas.
         """
         before_s = float(np.nextafter(self.lost_s, 0.0))
         names = ("pod_running", "pod_ready", "pod_serving", "pod_terminating")
-        running, ready, serving, ending = (self.timeline.at(name, before_s) > 0 for name in names)
-        answering = ready & serving & ~ending
-        return answering, running & ~ending & ~answering
+        running, ready, serving, terminating = (self.timeline.at(name, before_s) > 0 for name in names)
+        available = ready & serving & ~terminating
+        return available, running & ~terminating & ~available
 
-    def of_namespace(self, members: Mapping[str, list[int]]) -> dict[str, list[int]]:
-        """Those of the namespace that was asked for."""
-        return {name: pods for name, pods in members.items() if is_in_namespace(name, self.namespace)}
+    def of_namespace(self, pods_by_name: Mapping[str, list[int]]) -> dict[str, list[int]]:
+        """Keep the entries whose name is in the requested namespace."""
+        return {name: pods for name, pods in pods_by_name.items() if is_in_namespace(name, self.namespace)}
 
     def is_asked_for(self, pod: int) -> bool:
-        """Whether *pod* is in the namespace that the answer is about, and known to be where it is."""
-        asked_for = self.namespace in ("", self.state.templates[self.state.pod_template[pod]].namespace)
-        return asked_for and not self.hidden[pod]
+        """Return True if the pod is in the requested namespace and its node is known."""
+        in_namespace = self.namespace in ("", self.state.templates[self.state.pod_template[pod]].namespace)
+        return in_namespace and not self.hidden[pod]
 
     @cached_property
     def hidden(self) -> NDArray[np.bool_]:
-        """(pods,) True where a loss of nodes may or may not concern a pod, as nothing tells its node."""
+        """A mask of the pods that a node failure may or may not affect, because the input does not show their node."""
         return pods_on_unknown_nodes(self.state) & bool(self.nodes)
 
     @cached_property
     def restarts(self) -> Restarts:
-        """What the successors of the pods that the loss takes would have met without it; bare pods have none."""
+        """The obstacles to recreating each affected pod that existed before the failure. Bare pods are left out."""
         state = self.start.state
         pods = {*np.flatnonzero(np.isin(state.pod_node, self.nodes)).tolist(), *self.failed}
         owned = (pod for pod in pods if self.is_asked_for(pod) and self.state.pod_owner[pod] != NO_OWNER)
@@ -98,18 +113,18 @@ class PlayedLoss:
 
     @cached_property
     def quiet(self) -> Future:
-        """The same time without the loss."""
+        """The baseline: a run of the same length without the failure."""
         return next(play(self.start, (), [Loss(faults=(), horizon_s=self.timeline.horizon_s)]))
 
     def still_answering(self) -> NDArray[np.bool_]:
-        """(pods,) those that answered just before the loss and go on doing so."""
-        answering = self.ready & ~np.isin(self.timeline.at("pod_node", self.lost_s), self.nodes)
-        answering[list(self.failed)] = False
-        return answering
+        """Return a mask of the pods that were serving before the failure and are not hit by it."""
+        surviving = self.ready & ~np.isin(self.timeline.at("pod_node", self.lost_s), self.nodes)
+        surviving[list(self.failed)] = False
+        return surviving
 
     @cached_property
     def moved(self) -> dict[int, dict[str, Any]]:
-        """What became of the pods of the lost nodes that others take the place of, on other nodes."""
+        """The ``fates`` of the pods on failed nodes whose replacement is scheduled on another node."""
         names = {self.state.nodes[node].name for node in self.nodes}
         return {
             pod: fate
@@ -118,32 +133,32 @@ class PlayedLoss:
         }
 
     def tolerated_s(self, pod: int) -> float:
-        """How long *pod* stays on a node that is unreachable."""
+        """Return how long the pod stays on an unreachable node before it is evicted."""
         return toleration_s(self.state.templates[self.state.pod_template[pod]].tolerations, [UNREACHABLE])
 
     @cached_property
     def causes(self) -> PodReasons:
-        """What Events and levels of the whole future say."""
+        """The reasons why pods are not serving, derived from the whole run."""
         return PodReasons(self.timeline, self.health)
 
     @cached_property
     def health(self) -> Health:
-        """What works when, with the loss."""
+        """The status of every object over the course of the run."""
         return Health(self.timeline, self.start.case.model)
 
     @cached_property
     def fates(self) -> dict[int, dict[str, Any]]:
-        """What became of each pod that the loss stopped, by its row."""
-        lost = {pod: self.state.pod_key(pod) for pod in np.flatnonzero(self.ready).tolist()}
+        """The row of the table ``pods`` for each serving pod that the failure stopped, keyed by pod row."""
+        serving_pods = {pod: self.state.pod_key(pod) for pod in np.flatnonzero(self.ready).tolist()}
         by_name: dict[str, dict[str, Any]] = {}
         for row in self.future.tables["pods"].rows():
             if row["lost_s"] >= self.lost_s:
                 by_name.setdefault(key_of_pod(row), row)
-        return {pod: by_name[name] for pod, name in lost.items() if name in by_name}
+        return {pod: by_name[name] for pod, name in serving_pods.items() if name in by_name}
 
     @property
     def place(self) -> str:
-        """``on worker-2``, ``in zone a``, ``on the failed nodes``; a name that fills the line is left out."""
+        """The location of the failure as a phrase: ``on worker-2``, ``in zone a`` or ``on the failed nodes``."""
         if len(self.targets) == 1 and self.targets[0].kind in (*LABELS, DOMAIN):
             return f"in {KINDS[self.targets[0].kind][0]} {self.targets[0].name}"
         names = [self.state.nodes[row].name for row in self.nodes]
@@ -153,86 +168,86 @@ class PlayedLoss:
 
     @cached_property
     def until_end(self) -> Future:
-        """The loss up to the moment before it ends."""
+        """The run up to the moment of the repair, or the whole run if there is no repair."""
         if self.duration_s is None:
             return self.future
         return self._play(None, (), until_s=self.lost_s + max(self.duration_s, BEGIN_S))
 
     def unrecovered_after(self, after_s: float) -> list[dict[str, Any]]:
-        """Rows of the table ``unrecovered`` so long after the end of the loss, ``RECOVERY_S`` at most."""
+        """Return the rows of the table ``unrecovered`` at *after_s* after the repair, at most ``RECOVERY_S``."""
         if after_s not in self._after:
             is_end = after_s >= RECOVERY_S
-            then = self.future if is_end else self._play(self.duration_s, (), until_s=self.ends_s + after_s)
-            self._after[after_s] = self._unrecovered_in(then)
+            run = self.future if is_end else self._play(self.duration_s, (), until_s=self.ends_s + after_s)
+            self._after[after_s] = self._unrecovered_in(run)
         return self._after[after_s]
 
     def is_partly_evicted(self) -> bool:
-        """Whether the disruption of a zone ended evictions after the first nodes (``ComputeZoneState``).
+        """Return True if a zone disruption (``ComputeZoneState``) stopped evictions after the first nodes.
 
-        Which of them are first depends on when each renewed its Lease for the last time.
+        Which nodes come first depends on when each last renewed its Lease.
         """
         if len(self.nodes) < 3 or not any(fate["evicted_s"] for fate in self.fates.values()):
             return False
         return any(missing.cause == "not evicted" for missing in self.missing.values())
 
     def contending(self) -> tuple[str, ...]:
-        """Workloads of which chance decides whose pods find room on the nodes that are left."""
-        replaced = {
+        """List the workloads whose pods fit on the remaining nodes only in some scheduling orders."""
+        evicted_s = {
             pod: fate["evicted_s"]
             for pod, fate in self.fates.items()
             if fate["evicted_s"] and fate["created_s"] and fate["created_s"] < self.ends_s
         }
-        if not self.nodes or not replaced:
+        if not self.nodes or not evicted_s:
             return ()
-        # By then pods that were under way at the start have taken their room, and Jobs that ended have left theirs.
-        then = self._play(self.duration_s, (), until_s=min(replaced.values())).state
-        moving = sorted({*replaced, *self._looking_for_nodes(then)})
-        names = contending(then, self.start.case.profile, self.nodes, moving)
+        # By then, pods that were starting have claimed their resources, and finished Jobs have released theirs.
+        at_first_eviction = self._play(self.duration_s, (), until_s=min(evicted_s.values())).state
+        moving = sorted({*evicted_s, *self._looking_for_nodes(at_first_eviction)})
+        names = contending(at_first_eviction, self.start.case.profile, self.nodes, moving)
         return tuple(name for name in names if is_in_namespace(name, self.namespace))
 
-    def _looking_for_nodes(self, then: ClusterState) -> list[int]:
-        """Pods without a node at that time, and those that are evicted from the lost ones before they were ready."""
-        count = len(then.pod_names)
+    def _looking_for_nodes(self, earlier: ClusterState) -> list[int]:
+        """Return the Pending pods of *earlier*, and its unready pods that are later evicted from failed nodes."""
+        count = len(earlier.pod_names)
         evicted = (self.state.pod_terminating | ~self.state.pod_exists)[:count] & ~self.ready[:count]
-        unready = np.flatnonzero(then.pod_active & evicted & np.isin(then.pod_node, self.nodes)).tolist()
-        waiting = then.pending_pods()
-        return waiting + [pod for pod in unready if is_reschedulable(then, pod, self.nodes, Disruption.FAILURE)]
+        unready = np.flatnonzero(earlier.pod_active & evicted & np.isin(earlier.pod_node, self.nodes)).tolist()
+        waiting = earlier.pending_pods()
+        return waiting + [pod for pod in unready if is_reschedulable(earlier, pod, self.nodes, Disruption.FAILURE)]
 
     def denial(self, pods: Sequence[int]) -> Denial | None:
-        """Why the API server refuses what takes the place of *pods* while the loss lasts; None where it does not."""
+        """Return why admission rejects the replacements of *pods* while the failure lasts, or None if it does not."""
         causes, owners = PodReasons(self.until_end.timeline), dict.fromkeys(roots(self.state)[list(pods)].tolist())
         return next((denial for owner in owners if (denial := causes.denial(owner))), None)
 
     def get_own_nodes(self, pods: Sequence[int]) -> bool:
-        """Whether all that keeps the successors of *pods* waiting is the start of their own nodes."""
+        """Return True if the replacements of *pods* only wait for their per-pod nodes to start, as on Fargate."""
         causes = {missing.cause for pod in pods if (missing := self.missing.get(workload_of(self.state, pod)))}
         return causes == {"nothing fits"} and all(gets_own_node(self.state, pod) for pod in pods)
 
     def why_missing(self, pod: int) -> Missing | None:
-        """What keeps *pod*, or what takes its place, from running elsewhere just before the loss ends."""
+        """Return what keeps the pod or its replacement from running just before the repair, or None."""
         workload = workload_of(self.state, pod)
         return self.missing_places.get((workload, self.state.pod_names[pod])) or self.missing.get(workload)
 
     @cached_property
     def missing(self) -> dict[str, Missing]:
-        """What keeps most pods of each workload from running elsewhere, just before the loss ends.
+        """The most common reason why pods are not replaced just before the repair, by workload.
 
-        Pods that were ready come first: others may have been missing before the loss, for another reason.
+        Pods that were ready take precedence: others may have been missing before the failure, for another reason.
         """
-        lost = {workload for workload, _ in self.missing_places}
-        words: dict[str, Counter[Missing]] = {}
+        with_named_pods = {workload for workload, _ in self.missing_places}
+        counts: dict[str, Counter[Missing]] = {}
         for row in self._unrecovered:
-            if row["workload"] not in lost or (row["workload"], row["pod"]) in self.missing_places:
-                words.setdefault(row["workload"], Counter())[Missing(row["cause"], row["why"])] += row["pods"]
-        return {name: counted.most_common(1)[0][0] for name, counted in words.items()}
+            if row["workload"] not in with_named_pods or (row["workload"], row["pod"]) in self.missing_places:
+                counts.setdefault(row["workload"], Counter())[Missing(row["cause"], row["why"])] += row["pods"]
+        return {name: reasons.most_common(1)[0][0] for name, reasons in counts.items()}
 
     @cached_property
     def missing_places(self) -> dict[tuple[str, str], Missing]:
-        """The same for each pod that was ready and has a name of its own, by workload and name."""
+        """The reason why each formerly ready pod with a stable name is not replaced, by (workload, pod name)."""
         pods = np.flatnonzero(self.ready).tolist()
         ready = {(workload_of(self.state, pod), self.state.pod_names[pod]) for pod in pods}
-        places = {(row["workload"], row["pod"]): Missing(row["cause"], row["why"]) for row in self._unrecovered}
-        return {place: missing for place, missing in places.items() if place in ready}
+        reasons = {(row["workload"], row["pod"]): Missing(row["cause"], row["why"]) for row in self._unrecovered}
+        return {key: missing for key, missing in reasons.items() if key in ready}
 
     @cached_property
     def _unrecovered(self) -> list[dict[str, Any]]:
@@ -240,29 +255,32 @@ class PlayedLoss:
 
     @cached_property
     def unrecovered_anyway(self) -> list[dict[str, Any]]:
-        """Rows of the table ``unrecovered`` at the end of the same time without the loss."""
+        """The rows of the table ``unrecovered`` at the end of the baseline."""
         return self._unrecovered_in(self.quiet)
 
-    def _unrecovered_in(self, future: Future) -> list[dict[str, Any]]:
-        from gxsim.analysis.core.tables import RunTables  # and all observers
+    def _unrecovered_in(self, run: Future) -> list[dict[str, Any]]:
+        from gxsim.analysis.core.tables import RunTables  # deferred: it imports all result tables
 
-        return list(RunTables(self.start.case, future.timeline)["unrecovered"].typed_rows())
+        return list(RunTables(self.start.case, run.timeline)["unrecovered"].typed_rows())
 
     @cached_property
     def there(self) -> list[int]:
-        """Pods on the lost nodes that answered just before the loss."""
+        """The pods on the failed nodes that were serving just before the failure."""
         return np.flatnonzero(self.ready & np.isin(self.timeline.at("pod_node", self.lost_s), self.nodes)).tolist()
 
 
 def faults_of(
     state: ClusterState, targets: Sequence[Target], lost_s: float, duration_s: float | None
 ) -> tuple[Fault, ...]:
-    """Nodes that stop, and pods that run and do not answer."""
+    """Build the faults that make *targets* fail at *lost_s*. Nodes stop; pods keep running but stop responding.
+
+    Killing the pods would not do: their controllers would replace them at once.
+    """
     nodes = sorted({row for target in targets if target.kind != DOMAIN for row in target.nodes})
     pods: dict[str, tuple[str, ...]] = {}
     for pod in sorted({row for target in targets for row in target.pods}):
-        space = state.templates[state.pod_template[pod]].namespace
-        pods[space] = (*pods.get(space, ()), state.pod_names[pod])
+        namespace = state.templates[state.pod_template[pod]].namespace
+        pods[namespace] = (*pods.get(namespace, ()), state.pod_names[pod])
     faults = [node_stop([state.nodes[row].name for row in nodes], lost_s, duration_s)] if nodes else []
     if domains := tuple(target.name for target in targets if target.kind == DOMAIN):
         selector = FaultSelector(failure_domains=domains)
@@ -284,5 +302,5 @@ def faults_of(
 
 
 def horizon_s(lost_s: float, duration_s: float | None) -> float:
-    """How long a loss is followed."""
+    """Return when to end the run for a failure that begins at *lost_s*. A *duration_s* of None means no repair."""
     return lost_s + (LOOK_S if duration_s is None else duration_s + RECOVERY_S)

@@ -1,15 +1,15 @@
-"""Why a Service or a workload has no ready pod after a loss, in a few words."""
+"""Explain why a Service or workload is down after a failure, as ``Reason`` values."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import chain
 from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.outage.explain_pods import summarise_unready_pods
 from gxsim.analysis.outage.loss import LOOK_S, RECOVERY_S, PlayedLoss
 from gxsim.analysis.outage.lost_data import LostData, claims_of
 from gxsim.analysis.placement.unschedulable import new_node, who_refuses, why_no_node_fits
@@ -22,13 +22,32 @@ from gxsim.simulation.dependencies.root_cause import why as first_reason
 from gxsim.simulation.dependencies.states import FAILS
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.results.cached_images import returns_by_image
-from gxsim.simulation.results.warning_events import is_for_memory
+from gxsim.simulation.results.events import is_for_memory
 from gxsim.util.units import listed
 
-AT_ONCE_S = 2.0  # what stops within this time of the loss stopped because of it
-LATER_S = (120.0, 600.0)  # after the end of a loss: what is down then is not just starting; chosen
-OUTLASTS_S = 60.0  # a Service that fails so long with an endpoint does not just wait for others to start; chosen
-MAIN_SHARE = 0.1  # of an outage: what takes less of it is no reason
+MAX_REASONS = 3
+
+
+def summarise_unready_pods(unrecovered: Iterable[Mapping[str, Any]]) -> Reason | None:
+    """Group the typed rows of the table ``unrecovered`` by reason, existing pods first."""
+    existing, missing = defaultdict[Reason, list[str]](list), Counter[Reason]()
+    for row in unrecovered:
+        if row["why"] and row["pod"]:
+            existing[row["why"]].append(row["pod"])
+        elif row["why"]:
+            missing[row["why"]] += row["pods"]
+    parts = [reason.wrap(ReasonCode.PODS_NOT_SERVING, pods=tuple(pods)) for reason, pods in existing.items()]
+    for reason, count in missing.items():
+        code = ReasonCode.PODS_WAIT_FOR_ORDINAL if reason.cause is Cause.ORDER else ReasonCode.PODS_NOT_CREATED
+        parts.append(reason.wrap(code, reason.object, count=count))
+    return parts[0].also(*parts[1:MAX_REASONS]) if parts else None
+
+
+AT_ONCE_S = 2.0  # an outage that begins within this time is a direct effect of the failure
+LATER_S = (120.0, 600.0)  # assumed: what is down this long after the repair is not merely starting
+# assumed: a Service that is down this long despite an endpoint is not just waiting for others to start
+OUTLASTS_S = 60.0
+MAIN_SHARE = 0.1  # delays below this fraction of the downtime are not mentioned
 CAUSE_SUMMARIES = {
     Cause.TERMINATION: ReasonCode.REPLACEMENT_WAITS_FOR_NODE,
     Cause.BARE_POD: ReasonCode.NO_CONTROLLER,
@@ -61,45 +80,53 @@ SELF_CONTAINED_CODES = {
 
 
 class OutageReasons:
-    """Explains the outages of one *loss*, with the *data* that it takes."""
+    """Explain the outages of one simulated failure.
 
-    def __init__(self, loss: PlayedLoss, data: LostData):
-        self.loss, self.data, self.state, self.timeline = loss, data, loss.state, loss.timeline
+    In its methods, *members* are the pod rows of a Service or workload, and *row* is its row of the table ``services``.
+    """
+
+    def __init__(self, failure: PlayedLoss, data_loss: LostData):
+        self.loss, self.data, self.state, self.timeline = failure, data_loss, failure.state, failure.timeline
 
     def why(self, members: Sequence[int], row: Mapping[str, Any]) -> Reason | None:
-        """Why the pods *members* of a Service or workload have no ready one; None where they have."""
+        """Explain the downtime in *row*, during the failure and after the repair. Return None if there is none."""
         return self._at_first(members, row).also(self.afterwards(members, row)) if row["none_s"] else None
 
     def afterwards(self, members: Sequence[int], row: Mapping[str, Any]) -> Reason | None:
-        """What keeps the pods *members* from answering well after the end of the loss; None where nothing does."""
+        """Explain why *members* are still not serving well after the repair. Return None if they are."""
         after_s = self._after_s(row["none_to_s"]) if row["none_s"] else None
         if after_s is None:
             return None
         workloads = {workload_of(self.state, pod) for pod in members}
         names = {self.state.pod_names[pod] for pod in members}
-        rows = [own for own in self.loss.unrecovered_after(after_s) if own["workload"] in workloads]
-        rows = [own for own in rows if own["pod"] in names or not own["pod"]] or rows
-        if row["none_to_s"] is not None and all(own["cause"] == "starting" for own in rows):
-            return None  # ``_slow_return`` says how long that takes
-        held = summarise_unready_pods(rows)
-        return held.wrap(ReasonCode.STILL_DOWN_AFTER_REPAIR, after_s=after_s) if held else None
+        rows = [
+            unrecovered for unrecovered in self.loss.unrecovered_after(after_s) if unrecovered["workload"] in workloads
+        ]
+        rows = [unrecovered for unrecovered in rows if unrecovered["pod"] in names or not unrecovered["pod"]] or rows
+        if row["none_to_s"] is not None and all(unrecovered["cause"] == "starting" for unrecovered in rows):
+            return None  # ``_slow_restart`` reports this
+        summary = summarise_unready_pods(rows)
+        return summary.wrap(ReasonCode.STILL_DOWN_AFTER_REPAIR, after_s=after_s) if summary else None
 
     def lacks_afterwards(self, vertex: Vertex, failing: Mapping[str, Any]) -> Reason | None:
-        """What *vertex* lacks well after the end of the loss, where its *failing* row names something else."""
+        """Return the root cause of *vertex* well after the repair, if it differs from that in its *failing* row."""
         after_s = self._after_s(failing["to_s"])
         causes = [] if after_s is None else self._causes.chain(vertex, self.loss.ends_s + after_s)
         if not causes or str(reason := first_reason(causes)) == str(failing["why"]):
             return None
         return reason.wrap(ReasonCode.AFTER_REPAIR)
 
-    def lacks_with_endpoint(self, service: Vertex, back_s: float) -> Reason | None:
-        """Why *service* still fails for certain well after *back_s*, when it has an endpoint again; else None."""
-        later_s = back_s + OUTLASTS_S
-        fails = later_s < self.timeline.horizon_s and self.loss.health.states.of(service).at(later_s) == FAILS
-        return first_reason(self._causes.chain(service, later_s)) if fails else None
+    def lacks_with_endpoint(self, service: Vertex, recovered_s: float) -> Reason | None:
+        """Return why *service* is still down well after it regained an endpoint at *recovered_s*, or None."""
+        later_s = recovered_s + OUTLASTS_S
+        is_down = later_s < self.timeline.horizon_s and self.loss.health.states.of(service).at(later_s) == FAILS
+        return first_reason(self._causes.chain(service, later_s)) if is_down else None
 
     def _after_s(self, to_s: float | None) -> float | None:
-        """How long after the end of the loss to ask why an outage lasts that ends at *to_s*; None: it does not."""
+        """Choose how long after the repair to examine an outage that ends at *to_s* (None if it never does).
+
+        Return None if there is no repair, or the outage ends soon after it.
+        """
         if self.loss.duration_s is None:
             return None
         if to_s is None:
@@ -111,7 +138,7 @@ class OutageReasons:
         return FirstCauses(self.loss.health)
 
     def _at_first(self, members: Sequence[int], row: Mapping[str, Any]) -> Reason:
-        """Why the pods *members* have no ready one while the loss lasts."""
+        """Explain why none of *members* is ready while the failure lasts."""
         if by_probe := self._causes.by_needs_of_pods(members, row["none_from_s"]):
             return by_probe
         if row["none_from_s"] > self.loss.lost_s + AT_ONCE_S:
@@ -122,21 +149,21 @@ class OutageReasons:
         if self.loss.failed.issuperset(pods):
             return Reason(ReasonCode.ALL_PODS_FAIL)
         if row["none_to_s"] is not None and row["none_to_s"] < self.loss.ends_s:
-            doubts = [*self._guess(pods), *self._requirement(pods), *self._by_image(pods)]
-            return self._where(pods, members).also(*doubts, *self._delays(pods, row["none_s"]))
-        causes: dict[str, list[int]] = {}
+            caveats = [*self._guess(pods), *self._requirement(pods), *self._by_image(pods)]
+            return self._where(pods, members).also(*caveats, *self._delays(pods, row["none_s"]))
+        pods_by_cause: dict[str, list[int]] = {}
         for pod in pods:
             if missing := self.loss.why_missing(pod):
-                causes.setdefault(missing.cause, []).append(pod)
+                pods_by_cause.setdefault(missing.cause, []).append(pod)
         why = self._where(pods, members)
-        if len(causes) > 1:
-            why = why.also(*self._each(causes.values()))
-        elif causes and (reason := self._lasting(pods)):
+        if len(pods_by_cause) > 1:
+            why = why.also(*self._each(pods_by_cause.values()))
+        elif pods_by_cause and (reason := self._lasting(pods)):
             why = _after_placement(why, reason)
         return why.also(*self._slow_return(pods, row["none_s"]))
 
     def _stopped_later(self, members: Sequence[int]) -> Reason:
-        """Why the last of the pods *members* stops although it runs on none of the lost nodes."""
+        """Explain why the last of *members* stops some time after the failure, for example by preemption."""
         names = {self.state.pod_key(pod) for pod in members if self.loss.ready[pod]}
         for event in self.timeline.events:
             if event.reason == "Preempted" and event.name in names and event.time_s >= self.loss.lost_s:
@@ -148,97 +175,100 @@ class OutageReasons:
         return Reason(ReasonCode.LAST_POD_STOPS_LATER)
 
     def _where(self, pods: Sequence[int], members: Sequence[int]) -> Reason:
-        """On which nodes all of *pods* run."""
+        """State that the affected *pods*, out of all *members*, ran at the location of the failure."""
         state, before = self.state, self.loss.start.state
         at_start = np.isin(np.arange(len(before.pod_names)), members) & before.pod_active
-        others = before.pod_active & np.isin(roots(before), roots(state)[list(pods)]) & ~at_start  # of another role
-        replicas = {kind_of(state, pod) for pod in pods} <= {"Deployment", "StatefulSet", "ReplicaSet"}
-        noun = "replica" if replicas and not others.any() else "pod"
+        # the same workload's pods outside this Service
+        other_roles = before.pod_active & np.isin(roots(before), roots(state)[list(pods)]) & ~at_start
+        are_replicas = {kind_of(state, pod) for pod in pods} <= {"Deployment", "StatefulSet", "ReplicaSet"}
+        noun = "replica" if are_replicas and not other_roles.any() else "pod"
         ready = "ready " if np.count_nonzero(at_start) > len(pods) else ""
         code = {1: ReasonCode.ONLY_POD_AFFECTED, 2: ReasonCode.BOTH_PODS_AFFECTED}.get(len(pods))
         details = {"count": len(pods), "noun": f"{ready}{noun}", "place": self.loss.place}
         return Reason(code or ReasonCode.ALL_PODS_AFFECTED, details=details)
 
-    def _delays(self, pods: Sequence[int], none_s: float) -> Iterator[Reason]:
-        """What keeps the first successor of *pods* from answering, beyond detection and the usual toleration.
+    def _delays(self, pods: Sequence[int], downtime_s: float) -> Iterator[Reason]:
+        """Yield what delays the first replacement of *pods*, beyond detection and the default toleration.
 
-        Only what takes a good part of the *none_s* without a ready pod; the start, where it takes most of them.
+        Only delays that make up a notable share of *downtime_s* count. Start-up counts if it takes more than half.
         """
-        state, least_s = self.state, MAIN_SHARE * none_s
-        moved = [(self.loss.fates[pod], pod) for pod in pods if pod in self.loss.fates]
-        moved = [(fate, pod) for fate, pod in moved if fate["created_s"] is not None and fate["serving_s"] is not None]
-        if not moved:
+        state, min_delay_s = self.state, MAIN_SHARE * downtime_s
+        replaced = [(self.loss.fates[pod], pod) for pod in pods if pod in self.loss.fates]
+        replaced = [
+            (fate, pod) for fate, pod in replaced if fate["created_s"] is not None and fate["serving_s"] is not None
+        ]
+        if not replaced:
             return
-        fate, pod = min(moved, key=lambda item: item[0]["serving_s"])
-        successor = f"{state.templates[state.pod_template[pod]].namespace}/{fate['successor']}"
+        fate, pod = min(replaced, key=lambda pair: pair[0]["serving_s"])
+        replacement = f"{state.templates[state.pod_template[pod]].namespace}/{fate['successor']}"
         if None not in (fate["noticed_s"], fate["evicted_s"]):
             stayed_s = fate["evicted_s"] - fate["noticed_s"]
             tolerated_s = self.loss.tolerated_s(pod)
             if DEFAULT_TOLERATION_S < tolerated_s <= stayed_s:
                 yield Reason(ReasonCode.LONG_TOLERATION, details={"toleration_s": tolerated_s})
-            if stayed_s - tolerated_s > least_s:
+            if stayed_s - tolerated_s > min_delay_s:
                 yield Reason(ReasonCode.EVICTIONS_RATE_LIMITED)
-        is_created_late = fate["evicted_s"] is not None and fate["created_s"] - fate["evicted_s"] > least_s
+        is_created_late = fate["evicted_s"] is not None and fate["created_s"] - fate["evicted_s"] > min_delay_s
         if is_created_late and (denial := self.loss.causes.denial(int(roots(state)[pod]))):
             yield who_refuses(denial)
         waited_s = fate["bound_s"] - fate["created_s"]
-        if waited_s > least_s and ("Pod", successor, "FailedScheduling") in self.loss.causes.last_events:
+        if waited_s > min_delay_s and ("Pod", replacement, "FailedScheduling") in self.loss.causes.last_events:
             yield Reason(ReasonCode.PENDING_FOR_A_TIME, details={"pending_s": waited_s})
-            if helps := new_node(state, pod):
-                yield helps
-        started_s = fate["serving_s"] - fate["bound_s"]
-        if started_s > none_s / 2:
-            yield Reason(ReasonCode.SLOW_REPLACEMENT, details={"startup_s": started_s})
+            if new_node_hint := new_node(state, pod):
+                yield new_node_hint
+        startup_s = fate["serving_s"] - fate["bound_s"]
+        if startup_s > downtime_s / 2:
+            yield Reason(ReasonCode.SLOW_REPLACEMENT, details={"startup_s": startup_s})
 
-    def _slow_return(self, pods: Sequence[int], none_s: float) -> Iterator[Reason]:
-        """That *pods* take long to start once the loss is over, where that is a good part of the *none_s*."""
-        ends_s = self.loss.ends_s
+    def _slow_return(self, pods: Sequence[int], downtime_s: float) -> Iterator[Reason]:
+        """Yield a reason if restarting *pods* after the repair takes a notable share of *downtime_s*."""
+        repaired_s = self.loss.ends_s
         fates = [
             self.loss.fates[pod]
             for pod in pods
             if pod in self.loss.fates and self.loss.fates[pod]["serving_s"] is not None
         ]
         first = min(fates, key=lambda fate: fate["serving_s"], default=None)
-        if first is not None and first["serving_s"] > ends_s:
-            started_s = first["serving_s"] - max(first["bound_s"] or ends_s, ends_s)
-            if started_s > MAIN_SHARE * none_s and started_s > (first["serving_s"] - ends_s) / 2:
-                yield Reason(ReasonCode.SLOW_RESTART, details={"startup_s": started_s})
+        if first is not None and first["serving_s"] > repaired_s:
+            startup_s = first["serving_s"] - max(first["bound_s"] or repaired_s, repaired_s)
+            if startup_s > MAIN_SHARE * downtime_s and startup_s > (first["serving_s"] - repaired_s) / 2:
+                yield Reason(ReasonCode.SLOW_RESTART, details={"startup_s": startup_s})
 
     def _guess(self, pods: Sequence[int]) -> Iterator[Reason]:
-        """That *pods* come back elsewhere only if their volumes do, of which the input says nothing."""
+        """Yield a caveat if the recovery of *pods* assumes that other nodes can reach their volumes."""
         if self.data.has_guessed(pods):
             yield Reason(ReasonCode.VOLUME_ASSUMED_REACHABLE)
 
     def _requirement(self, pods: Sequence[int]) -> Iterator[Reason]:
-        """What other nodes need to have for *pods* to start there, where all that moved need something."""
-        moved = [self.data.required.get(pod, []) for pod in pods if pod in self.loss.moved]
-        if moved and all(moved):
-            paths = tuple(dict.fromkeys(chain(*moved)))
+        """Yield a caveat if every rescheduled pod needs a hostPath that its new node may lack."""
+        paths_by_pod = [self.data.required.get(pod, []) for pod in pods if pod in self.loss.moved]
+        if paths_by_pod and all(paths_by_pod):
+            paths = tuple(dict.fromkeys(chain(*paths_by_pod)))
             yield Reason(ReasonCode.REPLACEMENT_NEEDS_PATHS, details={"paths": paths})
 
     def _by_image(self, pods: Sequence[int]) -> Iterator[Reason]:
-        """That *pods* come back only because another node has an image which cannot be pulled."""
+        """Yield a caveat if *pods* recover only because another node has cached an image that cannot be pulled."""
         fates = (self.loss.moved[pod] for pod in pods if pod in self.loss.moved)
         for message in dict.fromkeys(returns_by_image(self.timeline, fates).values()):
             yield Reason(ReasonCode.RELIES_ON_CACHED_IMAGE, details={"message": message})
 
     def _fargate(self, pods: Sequence[int]) -> Reason:
-        """Say that Fargate starts a node, and when the first replacement pod is created."""
-        fates = (self.loss.fates[pod]["created_s"] for pod in pods if pod in self.loss.fates)
-        first_s = min((made_s for made_s in fates if made_s is not None), default=None)
+        """State that Fargate starts a node, and when the first replacement pod is created."""
+        creation_times_s = (self.loss.fates[pod]["created_s"] for pod in pods if pod in self.loss.fates)
+        first_s = min((created_s for created_s in creation_times_s if created_s is not None), default=None)
         reason = Reason(ReasonCode.FARGATE_STARTS_NODE)
         return reason if first_s is None else reason.wrap(ReasonCode.CREATED_AFTER, after_s=first_s - self.loss.lost_s)
 
     def _no_node(self, pods: Sequence[int]) -> Reason:
-        """Why the scheduler finds no node for what takes the place of *pods*."""
+        """Explain why the scheduler finds no node for the replacements of *pods*."""
         state, workloads = self.loss.until_end.state, {workload_of(self.state, pod) for pod in pods}
         waiting = state.pending_pods()
         row = next(pod for pod in waiting if workload_of(state, pod) in workloads)
-        lost = {self.state.nodes[node].name for node in self.loss.nodes}
-        return why_no_node_fits(state, self.loss.start.case.profile, row, lost).also(new_node(state, row))
+        failed_nodes = {self.state.nodes[node].name for node in self.loss.nodes}
+        return why_no_node_fits(state, self.loss.start.case.profile, row, failed_nodes).also(new_node(state, row))
 
     def _each(self, groups: Collection[Sequence[int]]) -> Iterator[Reason]:
-        """Why nothing takes the place of each group of pods while the loss lasts, those of a group for one reason."""
+        """Yield why each group of pods is not replaced, labelled with its workloads or, if these overlap, its pods."""
         workloads = [{name_in(workload_of(self.state, pod)) for pod in pods} for pods in groups]
         are_distinct = len(set().union(*workloads)) == sum(map(len, workloads))
         for pods, names in zip(groups, workloads, strict=True):
@@ -254,13 +284,13 @@ class OutageReasons:
         match cause:
             case Cause.VOLUME | Cause.VOLUME_ZONE:
                 count = sum(len(claims_of(self.state, pod)) for pod in pods)
-                place = (
-                    self.loss.place if cause is Cause.VOLUME else f"in {self.data.areas(pods)}, where no node is left"
-                )
-                code = (
-                    ReasonCode.VOLUMES_ASSUMED_AFFECTED if self.data.has_guessed(pods) else ReasonCode.VOLUMES_AFFECTED
-                )
-                return Reason(code, details={"count": count, "place": place})
+                if cause is Cause.VOLUME:
+                    location = self.loss.place
+                else:
+                    location = f"in {self.data.areas(pods)}, where no node is left"
+                is_assumed = self.data.has_guessed(pods)
+                code = ReasonCode.VOLUMES_ASSUMED_AFFECTED if is_assumed else ReasonCode.VOLUMES_AFFECTED
+                return Reason(code, details={"count": count, "place": location})
             case Cause.UNSCHEDULABLE:
                 return self._fargate(pods) if self.loss.get_own_nodes(pods) else self._no_node(pods)
             case Cause.QUOTA | Cause.ADMISSION | Cause.WEBHOOK if denial := self.loss.denial(pods):

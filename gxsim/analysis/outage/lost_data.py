@@ -1,4 +1,4 @@
-"""Data that a loss of nodes takes: volumes on their disks, hostPaths, emptyDirs, and what is unknown of them."""
+"""Find the data that a node failure puts at risk: local volumes, hostPaths, emptyDirs and etcd."""
 
 from __future__ import annotations
 
@@ -10,15 +10,13 @@ import numpy as np
 
 from gxsim.analysis.outage.loss import PlayedLoss
 from gxsim.analysis.outage.volume_replicas import only_nodes
-from gxsim.kube.kubelet.empty_dirs import data_directories, empty_dirs
-from gxsim.kube.kubelet.host_paths import host_paths, required_paths
+from gxsim.kube.kubelet.empty_dirs import data_directories, empty_dirs, host_paths, required_paths
 from gxsim.kube.state import ClusterState, workload_of
 from gxsim.kube.state.columns import ORIGIN_SNAPSHOT
 from gxsim.kube.state.volume_nodes import area_of, disk_nodes
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import Cluster, Volume
-from gxsim.model.k8s.storage_systems import storage_system
-from gxsim.model.k8s.volume_drivers import is_taken_to_attach
+from gxsim.model.k8s.volume_drivers import is_taken_to_attach, storage_system
 from gxsim.util.units import listed
 
 GIVEN_BY = ("gxsim lose",)
@@ -55,47 +53,49 @@ EMPTY_DIRS = TableSchema(
 
 
 class LostData:
-    """What the nodes of a *loss* have that no other node has."""
+    """The data that exists only on the nodes of a simulated failure."""
 
-    def __init__(self, loss: PlayedLoss):
-        self.loss, self.state = loss, loss.state
+    def __init__(self, failure: PlayedLoss):
+        self.loss, self.state = failure, failure.state
 
     def _volumes_of(self, pods: Sequence[int]) -> list[Volume]:
-        """The PersistentVolumes that *pods* had when the clock started."""
+        """Return the PVs that were bound to *pods* at time 0."""
         storage = self.loss.start.state.storage
         claims = [storage.claims.get(key) for pod in pods for key in claims_of(self.state, pod)]
         return [storage.volumes[claim.volume] for claim in claims if claim and claim.volume in storage.volumes]
 
     def areas(self, pods: Sequence[int]) -> str:
-        """Where the network disks of *pods* are, such as ``zone a``."""
+        """Return the zones or regions of the network disks of *pods* as a phrase, such as ``zone a``."""
         return listed(list(dict.fromkeys(filter(None, map(area_of, self._volumes_of(pods))))))
 
     def is_taken_to_attach(self, pods: Sequence[int]) -> bool:
-        """Whether it is only assumed that a volume of *pods* is attached to their node."""
+        """Return True if a volume of *pods* is only assumed to need attaching, as its CSI driver is unknown."""
         drivers = self.state.cluster.csi_drivers
         return any(is_taken_to_attach(volume, drivers) for volume in self._volumes_of(pods))
 
     @cached_property
     def required(self) -> dict[int, list[str]]:
-        """The paths without which those pods do not start elsewhere, by their rows."""
+        """The hostPaths that each rescheduled pod needs and that no pod on its new node proves to exist, by pod row."""
         state, missing = self.loss.start.state, dict[int, list[str]]()
         for pod, fate in self.loss.moved.items():
             if paths := required_paths(self.state, pod):
-                there = np.flatnonzero(state.pod_active & (state.pod_node == state.node_index[fate["successor_node"]]))
-                present = {path for other in there.tolist() for path in required_paths(state, other)}
+                neighbours = np.flatnonzero(
+                    state.pod_active & (state.pod_node == state.node_index[fate["successor_node"]])
+                )
+                present = {path for other in neighbours.tolist() for path in required_paths(state, other)}
                 missing[pod] = [path for path in paths if path not in present]
         return {pod: paths for pod, paths in missing.items() if paths}
 
     def required_paths(self) -> dict[str, list[str]]:
-        """The same by workload."""
+        """Return the hostPaths that replacement pods need and their new node may lack, by workload."""
         return {self.loss.moved[pod]["workload"]: paths for pod, paths in self.required.items()}
 
     def has_guessed(self, pods: Sequence[int]) -> bool:
-        """Whether it is only assumed which nodes reach a volume of *pods*."""
+        """Return True if it is only assumed which nodes can reach a volume of *pods*."""
         return any(self.guessed.intersection(claims_of(self.state, pod)) for pod in pods)
 
     def local_volumes(self) -> Table:
-        """Bound volumes on disks of the lost nodes, and of no others."""
+        """Tabulate the bound PVs whose data is stored only on the failed nodes."""
         state, rows = self.loss.start.state, list[dict[str, Any]]()
         for key, volume in self._bound_volumes():
             nodes = disk_nodes(state, volume)
@@ -107,7 +107,7 @@ class LostData:
         return LOCAL_VOLUMES.table(rows)
 
     def _bound_volumes(self) -> Iterator[tuple[str, Volume]]:
-        """The PersistentVolume of each claim that had one when the clock started."""
+        """Yield the key and the PV of each PVC that was bound at time 0."""
         storage = self.loss.start.state.storage
         for claim in storage.claims.values():
             if (volume := storage.volumes.get(claim.volume)) is not None:
@@ -115,24 +115,24 @@ class LostData:
 
     @cached_property
     def copies(self) -> dict[str, list[int] | None]:
-        """Which of the lost nodes have all copies of each volume of a storage system, as ``only_nodes`` says."""
+        """The result of ``find_sole_replica_nodes`` for the bound PVs that are not node-local."""
         state = self.loss.start.state
         volumes = [volume for _, volume in self._bound_volumes() if not disk_nodes(state, volume)]
         return only_nodes(state, volumes, self.loss.nodes)
 
     def unknown_copies(self) -> tuple[str, ...]:
-        """Storage systems of volumes of which the input does not show whether another node has a copy."""
+        """Return the names of the storage systems with a volume that may have no replica on a surviving node."""
         unknown = (volume for _, volume in self._bound_volumes() if self.copies.get(volume.name, []) is None)
         return tuple(dict.fromkeys(system.name for volume in unknown if (system := storage_system(volume))))
 
     def has_cluster_state(self) -> bool:
-        """Whether the lost nodes are all that have the state of the cluster, in etcd or what K3s has in its place."""
+        """Return True if the failed nodes hold the only copies of etcd, or of the K3s datastore."""
         members = set(self.loss.start.etcd)
-        lost = {self.state.nodes[node].name for node in self.loss.nodes}
-        return bool(members) and members <= lost and not self.loss.start.etcd_outside
+        failed_nodes = {self.state.nodes[node].name for node in self.loss.nodes}
+        return bool(members) and members <= failed_nodes and not self.loss.start.etcd_outside
 
     def host_paths(self) -> Table:
-        """What pods that move to other nodes have in directories of the lost ones."""
+        """Tabulate the hostPath directories that rescheduled pods leave behind on the failed nodes."""
         rows = dict.fromkeys(
             (fate["workload"], fate["node"], path)
             for pod, fate in self.loss.moved.items()
@@ -143,21 +143,23 @@ class LostData:
 
     @cached_property
     def guessed(self) -> set[str]:
-        """Those of the unknown claims of which nothing in the input says what made their volume."""
+        """The ``pvcs_without_pv`` whose StorageClass is not in the input either."""
         cluster = self.loss.start.case.cluster
-        stated = {storage_class.name for storage_class in cluster.storage_classes if not storage_class.assumed}
-        shown = {claim.key for claim in cluster.claims if claim.storage_class in stated and not claim.assumed}
-        return self.unknown_claims - shown
+        known_classes = {storage_class.name for storage_class in cluster.storage_classes if not storage_class.assumed}
+        with_known_class = {
+            claim.key for claim in cluster.claims if claim.storage_class in known_classes and not claim.assumed
+        }
+        return self.unknown_claims - with_known_class
 
     @cached_property
     def unknown_claims(self) -> set[str]:
-        """Claims of running pods on the lost nodes whose volume is not in the snapshot, but for those that had none."""
+        """The keys of the PVCs that pods on the failed nodes use and whose PV is missing from the snapshot."""
         state, cluster = self.loss.start.state, self.loss.start.case.cluster
-        there = np.flatnonzero(state.pod_active & np.isin(state.pod_node, self.loss.nodes)).tolist()
-        return claims_without_volume(state, cluster, there)
+        pods = np.flatnonzero(state.pod_active & np.isin(state.pod_node, self.loss.nodes)).tolist()
+        return claims_without_volume(state, cluster, pods)
 
     def empty_dirs(self) -> Table:
-        """Where pods like databases had data that is gone."""
+        """Tabulate the data directories that stateful pods lose because they are not on a persistent volume."""
         state = self.state
         return EMPTY_DIRS.table(
             {"workload": workload_of(state, pod), "node": state.nodes[state.pod_node[pod]].name, "path": path}
@@ -168,31 +170,31 @@ class LostData:
 
     @cached_property
     def emptied(self) -> dict[int, list[str]]:
-        """The emptyDir volumes of each pod on the lost nodes that lose their data, by its row.
+        """The emptyDir volumes that lose their data, by the row of each pod on the failed nodes.
 
-        All of them go with a pod that is deleted; the restart of its node empties those in memory.
+        A deleted pod loses all of them. A node restart empties only those with ``medium: Memory``.
         """
-        stays = np.isnan(self.state.pod_deleted_s)
-        asked_for = filter(self.loss.is_asked_for, self.loss.there)
-        by_pod = {pod: empty_dirs(self.state, pod, in_memory=bool(stays[pod])) for pod in asked_for}
+        is_kept = np.isnan(self.state.pod_deleted_s)
+        in_scope = filter(self.loss.is_asked_for, self.loss.there)
+        by_pod = {pod: empty_dirs(self.state, pod, in_memory=bool(is_kept[pod])) for pod in in_scope}
         return {pod: volumes for pod, volumes in by_pod.items() if volumes}
 
 
 def claims_of(state: ClusterState, pod: int) -> list[str]:
-    """The claims that outlive *pod*, as ``namespace/name``."""
+    """Return the keys of the pod's PVCs, except ephemeral ones."""
     template = state.templates[state.pod_template[pod]]
     return template.lasting_claim_keys
 
 
-def claims_without_volume(state: ClusterState, cluster: Cluster, there: Sequence[int]) -> set[str]:
-    """Claims of the pods *there* whose volume is not in the snapshot, but for those that had none."""
+def claims_without_volume(state: ClusterState, cluster: Cluster, pods: Sequence[int]) -> set[str]:
+    """Return the keys of the PVCs of *pods* whose PV should exist but is missing from the snapshot."""
     volumes = {volume.name for volume in cluster.volumes}
     known = {volume.claim for volume in cluster.volumes}
     known |= {claim.key for claim in cluster.claims if claim.volume in volumes}
     ran = state.pod_origin == ORIGIN_SNAPSHOT
-    ran[[row for row, pod in enumerate(cluster.pods) if pod.placed]] = True  # they replace such as ran
+    ran[[row for row, pod in enumerate(cluster.pods) if pod.placed]] = True  # rolled-out pods replace pods that ran
     assumed = {claim.key for claim in cluster.claims if claim.assumed}
-    used = {claim for pod in there for claim in claims_of(state, pod) if ran[pod] or claim in assumed}
+    used = {claim for pod in pods for claim in claims_of(state, pod) if ran[pod] or claim in assumed}
     unbound = {claim.key for claim in cluster.claims if not (claim.bound or claim.volume)}
-    new = set() if cluster.lacks("PersistentVolumeClaim") else unbound  # as those of manifests beside a snapshot
+    new = set() if cluster.lacks("PersistentVolumeClaim") else unbound  # such as PVCs that manifests add
     return used - ((known | new) - assumed)

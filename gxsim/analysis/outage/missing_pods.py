@@ -1,7 +1,7 @@
-"""Pods that a loss takes and that nothing brings back, whether or not their Service keeps an endpoint."""
+"""Find the pods that are not replaced after a failure, even if their Service keeps an endpoint."""
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from functools import cached_property
 from typing import Any
 
@@ -38,20 +38,10 @@ MISSING_PODS = TableSchema(
     ),
     given_by=("gxsim lose",),
 )
-LASTING = (
-    Cause.ADMISSION,
-    Cause.QUOTA,
-    Cause.BARE_POD,
-    Cause.DATA_LOST,
-    Cause.GATED,
-    Cause.CONFIGURATION,
-)  # no repair of the loss ends them
-WITHOUT_PLACE = (
-    Cause.UNSCHEDULABLE,
-    Cause.MISSING_PVC,
-    Cause.IMAGE_NEVER_PULLED,
-    Cause.LOCAL_IMAGE,
-)  # the same once it is repaired
+# Repairing the failure does not resolve these causes.
+LASTING = (Cause.ADMISSION, Cause.QUOTA, Cause.BARE_POD, Cause.DATA_LOST, Cause.GATED, Cause.CONFIGURATION)
+# These are permanent only if they persist after the repair.
+WITHOUT_PLACE = (Cause.UNSCHEDULABLE, Cause.MISSING_PVC, Cause.IMAGE_NEVER_PULLED, Cause.LOCAL_IMAGE)
 OF_STAGES = {
     ADMISSION: Cause.ADMISSION,
     SCHEDULER: Cause.UNSCHEDULABLE,
@@ -60,95 +50,116 @@ OF_STAGES = {
 }
 
 
-def missing_pods(loss: PlayedLoss, down: Collection[str]) -> Table:
-    """One row per workload and reason; *down* are the workloads whose Service, or which, end with nothing ready."""
-    return MISSING_PODS.table(_Missing(loss).rows(down))
+def missing_pods(failure: PlayedLoss, down: Collection[str]) -> Table:
+    """Tabulate the pods that are not replaced, by workload and cause.
+
+    *down* names the workloads that, or whose Service, are down at the end of the run.
+    """
+    return MISSING_PODS.table(_Missing(failure).rows(down))
 
 
 class _Missing:
-    def __init__(self, loss: PlayedLoss):
-        self.loss, self.state = loss, loss.state
-        owners = enumerate(self.state.owners)
-        self.owners = {(one.kind, one.key): row for row, one in owners if one.parent == NO_OWNER}
+    """Build the table ``missing_pods``. In its methods, *unrecovered* is a row of the table of that name."""
 
-    def rows(self, down: Collection[str]) -> Iterator[dict[str, Any]]:
-        """Those that stay away for good first."""
-        loss, is_over = self.loss, self.loss.duration_s is not None
-        hidden = {workload_of(self.state, pod) for pod in loss.hidden.nonzero()[0].tolist()}
-        places, alike = loss.unrecovered_after(RECOVERY_S), dict[tuple[str, str, str], dict[str, Any]]()
-        for place in places:
-            name, pods = place["workload"], place["pods"] - place["never_up"]
-            if (
-                not pods
-                or place["since_s"] < loss.lost_s
-                or name in hidden
-                or not is_in_namespace(name, loss.namespace)
-            ):
+    def __init__(self, failure: PlayedLoss):
+        self.loss, self.state = failure, failure.state
+        owners = enumerate(self.state.owners)
+        self.owners = {(owner.kind, owner.key): row for row, owner in owners if owner.parent == NO_OWNER}
+
+    def rows(self, down: Collection[str]) -> list[dict[str, Any]]:
+        """Return one row per workload and cause, permanently missing pods first."""
+        failure, is_repaired = self.loss, self.loss.duration_s is not None
+        on_unknown_nodes = {workload_of(self.state, pod) for pod in failure.hidden.nonzero()[0].tolist()}
+        unrecovered_rows = failure.unrecovered_after(RECOVERY_S)
+        groups: dict[tuple[str, str, str], dict[str, Any]] = {}
+        for unrecovered in unrecovered_rows:
+            name, count = unrecovered["workload"], unrecovered["pods"] - unrecovered["never_up"]
+            if not count or unrecovered["since_s"] < failure.lost_s:
                 continue
-            reason, obstacle = self._replacement_blocker(place), self._obstacle(place)
-            cause, denial = (reason.cause, reason.denial) if reason else (place["cause"], None)
+            if name in on_unknown_nodes or not is_in_namespace(name, failure.namespace):
+                continue
+            reason, obstacle = self._replacement_blocker(unrecovered), self._obstacle(unrecovered)
+            cause, denial = (reason.cause, reason.denial) if reason else (unrecovered["cause"], None)
             if obstacle and not denial:
                 cause = OF_STAGES[obstacle.stage]
-            if is_over or obstacle or cause in (*LASTING, *ADMISSION_CAUSES, *WITHOUT_PLACE):
-                key = name, place["kind"], cause
-                if key not in alike:
-                    alike[key] = {
-                        "workload": name,
-                        "kind": place["kind"],
-                        "pods": 0,
-                        "for_good": bool(obstacle) or cause in LASTING or (is_over and cause in WITHOUT_PLACE),
-                        "cause": cause,
-                        "why": why_stopped(self._written, obstacle) if obstacle else self._why(place, reason),
-                        "leaves": self._quorums.get(name, ""),
-                        "is_outage": name in down and (cause == place["cause"] or not (denial or obstacle)),
-                    }
-                alike[key]["pods"] += pods
-        more = _counts(places) - _counts(loss.unrecovered_anyway) if alike else {}
-        rows = (row for row in alike.values() if row["workload"] in more)
-        return iter(sorted(rows, key=lambda row: (not row["for_good"], not row["leaves"], row["workload"])))
+            if not (is_repaired or obstacle or cause in (*LASTING, *ADMISSION_CAUSES, *WITHOUT_PLACE)):
+                continue
+            key = name, unrecovered["kind"], cause
+            if key not in groups:
+                groups[key] = {
+                    "workload": name,
+                    "kind": unrecovered["kind"],
+                    "pods": 0,
+                    "for_good": bool(obstacle) or cause in LASTING or (is_repaired and cause in WITHOUT_PLACE),
+                    "cause": cause,
+                    "why": why_stopped(self._written, obstacle) if obstacle else self._why(unrecovered, reason),
+                    "leaves": self._quorums.get(name, ""),
+                    "is_outage": name in down and (cause == unrecovered["cause"] or not (denial or obstacle)),
+                }
+            groups[key]["pods"] += count
+        if not groups:
+            return []
+        worse_than_baseline = _counts(unrecovered_rows) - _counts(failure.unrecovered_anyway)
+        rows = (row for row in groups.values() if row["workload"] in worse_than_baseline)
+        return sorted(rows, key=lambda row: (not row["for_good"], not row["leaves"], row["workload"]))
 
-    def _obstacle(self, place: Mapping[str, Any]) -> Obstacle | None:
-        """What stopped the successor before the loss, too; None also while the lost pod is not deleted."""
-        workload, pod = place["workload"], self._pods.get((place["workload"], place["pod"]))
+    def _obstacle(self, unrecovered: Mapping[str, Any]) -> Obstacle | None:
+        """Return what would have blocked the replacement even before the failure.
+
+        Return None if nothing would, or if the original pod has not been deleted.
+        """
+        workload, pod = unrecovered["workload"], self._pods.get((unrecovered["workload"], unrecovered["pod"]))
         if pod is not None and pod < len(self.loss.start.state.pod_names) and not self.state.pod_terminating[pod]:
             return None
-        own = self._obstacles.get(workload, {})
-        is_named = place["kind"] == "StatefulSet" and pod is not None
-        return own.get(place["pod"]) if is_named else next(iter(own.values()), None)
+        by_pod = self._obstacles.get(workload, {})
+        is_named = unrecovered["kind"] == "StatefulSet" and pod is not None
+        return by_pod.get(unrecovered["pod"]) if is_named else next(iter(by_pod.values()), None)
 
     @cached_property
     def _obstacles(self) -> dict[str, dict[str, Obstacle]]:
-        """By workload and pod; whether a webhook answers, and what several lost pods free of a quota, the run shows."""
+        """The obstacles to recreating pods before the failure, by workload and pod name.
+
+        Webhook and quota denials are left to the run, which shows whether a webhook responds and how much quota is
+        freed.
+        """
         state, obstacles = self.loss.start.state, defaultdict[str, dict[str, Obstacle]](dict)
         for pod, obstacle in self.loss.restarts.obstacles.items():
             if obstacle.stops and not (obstacle.denial and obstacle.denial.rule in (WEBHOOK, QUOTA_EXCEEDED)):
                 obstacles[workload_of(state, pod)][state.pod_names[pod]] = obstacle
         return obstacles
 
-    def _replacement_blocker(self, place: Mapping[str, Any]) -> Reason | None:
-        """Of a pod that waits for its node to confirm its end: what keeps its successor away after that."""
-        owner = self.owners.get((place["kind"], place["workload"]), NO_OWNER)
-        if place["cause"] in ADMISSION_CAUSES and owner != NO_OWNER and (refused := self.loss.causes.refused(owner)):
-            return refused
-        pod = self._pods.get((place["workload"], place["pod"]))
+    def _replacement_blocker(self, unrecovered: Mapping[str, Any]) -> Reason | None:
+        """Return the admission denial or missing controller that prevents a replacement, or None.
+
+        For a Terminating pod, this is what would block the replacement once the pod is gone.
+        """
+        owner = self.owners.get((unrecovered["kind"], unrecovered["workload"]), NO_OWNER)
+        if (
+            unrecovered["cause"] in ADMISSION_CAUSES
+            and owner != NO_OWNER
+            and (rejection := self.loss.causes.refused(owner))
+        ):
+            return rejection
+        pod = self._pods.get((unrecovered["workload"], unrecovered["pod"]))
         if pod is not None and self.state.pod_terminating[pod]:
             if owner == NO_OWNER and (bare := owner_blocker(self.state, pod)):
                 return bare
-            maker = int(self.state.pod_owner[pod])
-            if maker != NO_OWNER and (denial := lasting_denial(self.state, self._admission, maker)):
+            controller = int(self.state.pod_owner[pod])
+            if controller != NO_OWNER and (denial := lasting_denial(self.state, self._admission, controller)):
                 return Reason(ReasonCode.REJECTED_BY_ADMISSION, details={"message": str(denial), "denial": denial})
         return None
 
-    def _why(self, place: Mapping[str, Any], reason: Reason | None) -> Reason | str:
+    def _why(self, unrecovered: Mapping[str, Any], reason: Reason | None) -> Reason | str:
+        """Explain a missing pod, naming the rejected field or the scheduling constraint where there is one."""
         if reason and reason.denial:
-            namespace, name = split_key(place["workload"])
-            field = denied_field(self.state.cluster, reason.denial, (place["kind"], namespace, name))
+            namespace, name = split_key(unrecovered["workload"])
+            field = denied_field(self.state.cluster, reason.denial, (unrecovered["kind"], namespace, name))
             return refusal_with_place(self._written, reason.denial, field)
-        pod = self._pods.get((place["workload"], place["pod"]))
-        if place["cause"] == Cause.UNSCHEDULABLE and pod is not None:
-            lost = [self.state.nodes[node].name for node in self.loss.nodes if self.loss.duration_s is None]
-            return why_no_node_fits(self.state, self.loss.start.case.profile, pod, lost)
-        return reason or place["why"]
+        pod = self._pods.get((unrecovered["workload"], unrecovered["pod"]))
+        if unrecovered["cause"] == Cause.UNSCHEDULABLE and pod is not None:
+            failed_nodes = [self.state.nodes[node].name for node in self.loss.nodes if self.loss.duration_s is None]
+            return why_no_node_fits(self.state, self.loss.start.case.profile, pod, failed_nodes)
+        return reason or unrecovered["why"]
 
     @cached_property
     def _admission(self) -> Admission:
@@ -160,24 +171,24 @@ class _Missing:
 
     @cached_property
     def _pods(self) -> dict[tuple[str, str], int]:
-        """Rows of the pods that exist at the end, by workload and name."""
+        """The rows of the pods that exist at the end, by workload and pod name."""
         pods = self.state.pod_exists.nonzero()[0].tolist()
         return {(workload_of(self.state, pod), self.state.pod_names[pod]): pod for pod in pods}
 
     @cached_property
     def _quorums(self) -> dict[str, str]:
-        """What is left at the end of each consensus group without a member to spare, by the workloads of these."""
-        health, left = self.loss.health, dict[str, str]()
+        """A description of each consensus group that ends with no member to spare, by the workloads of its members."""
+        health, warnings = self.loss.health, dict[str, str]()
         for name, votes in judged_groups(health):
             if (up := int(votes.up[-1])) <= votes.needed and up < votes.members:
-                what = "has no member to spare" if up == votes.needed else "has lost quorum"
+                status = "has no member to spare" if up == votes.needed else "has lost quorum"
                 workloads = (workload_of(self.state, pod) for pod in health.own.pods(group_vertex(name)))
-                left |= dict.fromkeys(workloads, f"{name} {what} ({up} of {votes.members} voters left)")
-        return left
+                warnings |= dict.fromkeys(workloads, f"{name} {status} ({up} of {votes.members} voters left)")
+        return warnings
 
 
-def _counts(places: Collection[Mapping[str, Any]]) -> Counter[str]:
+def _counts(rows: Collection[Mapping[str, Any]]) -> Counter[str]:
     counts = Counter[str]()
-    for place in places:
-        counts[place["workload"]] += place["pods"]
+    for row in rows:
+        counts[row["workload"]] += row["pods"]
     return counts

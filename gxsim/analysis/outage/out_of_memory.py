@@ -1,9 +1,9 @@
-"""Pods that the kernel kills or a kubelet evicts for want of memory, once the pods of lost nodes have moved."""
+"""Find the pods that are OOMKilled or evicted under memory pressure after a failure has displaced other pods."""
 
 from gxsim.analysis.outage.loss import PlayedLoss
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.simulation.results.warning_events import memory_events
+from gxsim.simulation.results.events import memory_events
 
 OUT_OF_MEMORY = TableSchema(
     "out_of_memory",
@@ -19,18 +19,18 @@ OUT_OF_MEMORY = TableSchema(
 )
 
 
-def out_of_memory(loss: PlayedLoss) -> Table:
-    """One row for each node and workload, in the order in which they run out."""
-    events = memory_events(loss.timeline, loss.lost_s)
-    anyway = memory_events(loss.quiet.timeline, loss.lost_s) if events else {}
+def out_of_memory(failure: PlayedLoss) -> Table:
+    """Tabulate the OOM kills and memory evictions that the baseline does not have, by node and workload."""
+    events_by_workload = memory_events(failure.timeline, failure.lost_s)
+    in_baseline = memory_events(failure.quiet.timeline, failure.lost_s) if events_by_workload else {}
     return OUT_OF_MEMORY.table(
         {
             "node": node,
             "workload": workload,
-            "killed": sum(event.reason == "OOMKilling" for event in own),
-            "evicted": sum(event.reason == "Evicted" for event in own),
-            "first_s": own[0].time_s,
+            "killed": sum(event.reason == "OOMKilling" for event in events),
+            "evicted": sum(event.reason == "Evicted" for event in events),
+            "first_s": events[0].time_s,
         }
-        for (node, workload), own in events.items()
-        if (node, workload) not in anyway and is_in_namespace(workload, loss.namespace)
+        for (node, workload), events in events_by_workload.items()
+        if (node, workload) not in in_baseline and is_in_namespace(workload, failure.namespace)
     )

@@ -1,4 +1,7 @@
-"""Datastores that a loss leaves without a majority of their members."""
+"""Find the datastores that lose quorum or voters after a failure.
+
+A lost quorum is an outage even if members keep running, because clients cannot write.
+"""
 
 from typing import Any
 
@@ -72,21 +75,26 @@ def lost_majorities(health: Health, lost_s: float, baseline: Baseline = None) ->
 
 
 def callers_of_groups(health: Health) -> frozenset[str]:
-    """The workloads that a Model says need a consensus group of which they are no members, as chains write them."""
-    stated = (d for d in health.graph.dependencies if d.target.kind == GROUP and d.origin == FROM_MODEL)
+    """Return the qualified names of non-members that the Model declares dependent on a consensus group."""
     pods = health.own.pods
-    return frozenset(d.source.written for d in stated if set(pods(d.source)).isdisjoint(pods(d.target)))
+    return frozenset(
+        dependency.source.written
+        for dependency in health.graph.dependencies
+        if dependency.target.kind == GROUP
+        and dependency.origin == FROM_MODEL
+        and set(pods(dependency.source)).isdisjoint(pods(dependency.target))
+    )
 
 
 def _since(votes: Votes, time_s: float) -> ServiceSeries:
-    """The members that are up from *time_s* on, as the endpoints of a Service."""
+    """Return the number of voters that are up from *time_s* on, in the form of a Service's endpoint series."""
     up = votes.up
     whole = ServiceSeries(name="", answering_at_start=int(up[0]), times_s=votes.times_s, believed=up, answering=up)
     return since(whole, time_s)
 
 
 def has_waiting_voter(health: Health) -> bool:
-    """Whether a member pod has no node at the end, so that it is still open whether it finds its log."""
+    """Return True if a member is Pending at the end, so that it is unknown whether it will find its Raft log."""
     state = health.timeline.state
     waiting = state.pod_active & (state.pod_node == PENDING)
     groups = (group for group in health.own.groups.values() if group.namespace and not group.rejoins_empty)
@@ -94,24 +102,31 @@ def has_waiting_voter(health: Health) -> bool:
 
 
 def lost_voters(health: Health, lost_s: float) -> Table:
-    """The table ``lost_voters`` of those that lose their log from *lost_s* on."""
+    """Tabulate the members that restart without their Raft log at or after *lost_s*."""
     state, rows = health.timeline.state, dict[tuple[str, str], dict[str, Any]]()
-    whys = {(e.related, e.name): e.message for e in health.timeline.events if e.reason == VOTER_LOST}
+    messages = {
+        (event.related, event.name): event.message for event in health.timeline.events if event.reason == VOTER_LOST
+    }
     for group in health.own.groups.values():
         for pod, from_s in voter_logs(state, group).lost_s.items():
             key = state.pod_key(pod)
-            row = {"group": group.name, "pod": key, "from_s": from_s, "why": whys[group.name, key]}
+            row = {"group": group.name, "pod": key, "from_s": from_s, "why": messages[group.name, key]}
             rows.setdefault((group.name, voter_of(state, pod)), row)
     return LOST_VOTERS.table(row for row in rows.values() if row["from_s"] >= lost_s)
 
 
-def with_hanging_volumes(state: ClusterState, majorities: Table) -> list[str]:
-    """Workloads with a volume of a storage system that is among those without a majority."""
-    lost = set(majorities.columns["workload"])
-    hanging = claims_on(state, (store for store in (stores(state) if lost else ()) if store.name in lost))
+def with_hanging_volumes(state: ClusterState, lost_quorums: Table) -> list[str]:
+    """Return the names of the workloads with a volume on a storage system that appears in the table *lost_quorums*.
+
+    Their I/O hangs in reality, but the simulation still counts them as ready.
+    """
+    without_quorum = set(lost_quorums.columns["workload"])
+    hung_pvcs = claims_on(
+        state, (store for store in (stores(state) if without_quorum else ()) if store.name in without_quorum)
+    )
     names = set()
-    for pod in np.flatnonzero(state.pod_active).tolist() if hanging else ():
+    for pod in np.flatnonzero(state.pod_active).tolist() if hung_pvcs else ():
         template = state.templates[state.pod_template[pod]]
-        if any(key in hanging for key in template.lasting_claim_keys):
+        if any(key in hung_pvcs for key in template.lasting_claim_keys):
             names.add(workload_of(state, pod))
     return sorted(names)

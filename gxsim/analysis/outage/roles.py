@@ -1,4 +1,8 @@
-"""Services and budgets of a role, such as a database's primary: something labels one pod, and may label another."""
+"""Detect Services and PDBs that select a role, such as a database primary.
+
+An operator sets the role label at run time and may move it to another pod. That failover is reported as a possibility,
+not simulated.
+"""
 
 from collections.abc import Collection, Iterable
 
@@ -14,18 +18,18 @@ from gxsim.model.k8s.selectors import LabelSelector
 
 
 def back_earlier(state: ClusterState, services: Collection[str], remaining: NDArray[np.bool_]) -> dict[str, str]:
-    """What brings *services* back before their own pods are, by ``namespace/name``, where a *remaining* pod can."""
-    remedies = {}
+    """Map each of *services* that could fail over to a pod in the mask *remaining* to a remark that says so."""
+    remarks = {}
     for service in state.cluster.services:
         name = service.key
         if name in services and _stand_ins(state, service, remaining).any():
             condition = "its role label moves to" if service.selector else "its endpoints point to"
-            remedies[name] = f"recovers sooner if {condition} another pod of the workload"
-    return remedies
+            remarks[name] = f"recovers sooner if {condition} another pod of the workload"
+    return remarks
 
 
 def _stand_ins(state: ClusterState, service: Service, remaining: NDArray[np.bool_]) -> NDArray[np.bool_]:
-    """(pods,) those of the *remaining* that *service* has once they get its label, or its endpoints name them."""
+    """Return a mask of the *remaining* pods that would join *service* if given its role label or its endpoints."""
     members = selected(state, service)
     if service.selector is None:
         return remaining & ~members & _of_same_controller(state, np.flatnonzero(members).tolist())
@@ -33,9 +37,9 @@ def _stand_ins(state: ClusterState, service: Service, remaining: NDArray[np.bool
 
 
 def role_keys(state: ClusterState, selector: LabelSelector, pods: Iterable[int]) -> set[str]:
-    """Keys of labels that *selector* asks for and something set on *pods* at run time, as ``role``.
+    """Return the label keys in *selector* that were set on *pods* at run time, such as ``role``.
 
-    Those that name one pod, as the Services of single brokers select them, are no role.
+    Labels that identify a single pod, as per-broker Services use them, are not roles.
     """
     roles = set[str]()
     for pod in pods:
@@ -49,20 +53,27 @@ def role_keys(state: ClusterState, selector: LabelSelector, pods: Iterable[int])
 
 
 def with_role(
-    state: ClusterState, selector: LabelSelector, own: NDArray[np.bool_], others: NDArray[np.bool_]
+    state: ClusterState, selector: LabelSelector, holders: NDArray[np.bool_], others: NDArray[np.bool_]
 ) -> NDArray[np.bool_]:
-    """(pods,) those of *others* that lack nothing for *selector* but the role of the pods *own* of their controller."""
-    pods = np.flatnonzero(own).tolist()
+    """Return a mask of the *others* that share a controller with *holders* and match *selector* except for the role."""
+    pods = np.flatnonzero(holders).tolist()
     roles = role_keys(state, selector, pods)
     if not roles:
-        return np.zeros(len(own), bool)
-    rest = LabelSelector(tuple(requirement for requirement in selector.requirements if requirement.key not in roles))
-    alike = np.array([rest.matches(template.labels) for template in state.templates], bool)[state.pod_template]
-    return others & alike & _of_same_controller(state, pods)
+        return np.zeros(len(holders), bool)
+    without_role = LabelSelector(
+        tuple(requirement for requirement in selector.requirements if requirement.key not in roles)
+    )
+    matches = np.array([without_role.matches(template.labels) for template in state.templates], bool)[
+        state.pod_template
+    ]
+    return others & matches & _of_same_controller(state, pods)
 
 
 def _of_same_controller(state: ClusterState, pods: Iterable[int]) -> NDArray[np.bool_]:
-    """(pods,) True for the pods of the controllers of *pods*; an operator may have several workloads."""
+    """Return a mask of all pods that share a top-level controller with *pods*.
+
+    An operator may own several workloads.
+    """
     top = roots(state)
     controllers = {index: top_controller(state.owners[index]) for index in np.unique(top).tolist() if index != NO_OWNER}
     same = {controllers[top[pod]] for pod in pods if top[pod] != NO_OWNER}

@@ -29,8 +29,10 @@ def standard_failures(state: ClusterState, namespace: str = "") -> list[Failure]
     nodes = set(np.flatnonzero(state.node_down == 0).tolist())
     if namespace:
         nodes &= set(state.pod_node[pods].tolist())
-    places = [failure for failure in (*node_failures(state), *zone_failures(state)) if nodes & set(failure.nodes)]
-    return [*places, *COMPONENT_FAILURES, *_workload_failures(state, pods)]
+    infrastructure = [
+        failure for failure in (*node_failures(state), *zone_failures(state)) if nodes & set(failure.nodes)
+    ]
+    return [*infrastructure, *COMPONENT_FAILURES, *_workload_failures(state, pods)]
 
 
 def standard_faults(state: ClusterState, failure: Failure) -> tuple[Fault, ...]:
@@ -39,7 +41,10 @@ def standard_faults(state: ClusterState, failure: Failure) -> tuple[Fault, ...]:
 
 
 def _workload_failures(state: ClusterState, pods: list[int]) -> Iterator[Failure]:
-    """One replica crashes for its whole workload, except in a StatefulSet, whose pods have identities."""
+    """Yield two kinds of failure per workload: a crash loop, and the failure of all its pods.
+
+    One crashing replica represents the whole workload, except in a StatefulSet, whose pods have identities.
+    """
     by_workload = dict[tuple[str, str], list[int]]()
     for pod in pods:
         by_workload.setdefault((workload_of(state, pod), kind_of(state, pod)), []).append(pod)

@@ -28,12 +28,12 @@ from gxsim.simulation.dependencies.outages import find_outages
 from gxsim.simulation.dependencies.states import MAY_FAIL, WORKING, WORKS, Steps
 from gxsim.util.progress import SIMULATE, step
 
-FIRST_S = 2.0  # for so long a shared run follows its failures; a container in a crash loop ends within 1 s
+FIRST_S = 2.0  # how long a shared run observes its failures; a crash-looping container exits within 1 s
 Services = frozenset[str]
 
 
 class Stopped(NamedTuple):
-    """The Services that *fail* at some time of a failure, and further ones that *may fail*."""
+    """The Services that go down at some point during a failure, and further ones that are at risk."""
 
     fail: Services = frozenset()
     may_fail: Services = frozenset()
@@ -43,9 +43,10 @@ class Stopped(NamedTuple):
 
 
 class Played(NamedTuple):
-    """What each failure of pods has *stopped* in a cluster, by its name and the key of its first pod.
+    """The results of pod failures, kept for reuse after a fix.
 
-    *pods* has the workload, key and node of each pod there, *baseline* the worst state of each object in that run.
+    *stopped* is keyed by the failure's title and first pod. *pods* holds the workload, key and node of each pod, and
+    *baseline* the worst status of each object without a failure.
     """
 
     stopped: Mapping[tuple[str, str], Stopped]
@@ -53,15 +54,15 @@ class Played(NamedTuple):
     baseline: Mapping[Vertex, int]
 
     def without(self, workload: str) -> Played:
-        """The same where *workload* counts as changed even if its pods keep their names and nodes."""
+        """Return a copy in which *workload* counts as changed, even if its pods keep their names and nodes."""
         return self._replace(pods=frozenset(pod for pod in self.pods if pod[0].key != workload))
 
 
 class FailureRuns:
     """Evaluate the standard ``failures`` of the cluster at *start* for the ``services`` of *namespace*.
 
-    ``anyway`` is what fails in the baseline, and ``working`` are the other Services. Results from *before* a fix are
-    reused for the pod failures that reach no changed workload.
+    ``baseline_impact`` is what is down without a failure, and ``working`` holds the other Services. Results from
+    *before* a fix are reused for the pod failures that reach no changed workload.
     """
 
     def __init__(self, start: Start, namespace: str = "", before: Played | None = None, jobs: int = 1):
@@ -76,16 +77,20 @@ class FailureRuns:
 
     @property
     def whole_runs(self) -> int:
-        """How many failures are played for their hour."""
+        """The number of failures that need more than a shortcut."""
         return len(self.failures) - len(self._at_once)
 
-    def played(self, stopped: Sequence[Stopped] = ()) -> Played:
-        """What the runs of a changed cluster can take from these, which have *stopped* so much."""
+    def played(self, impacts: Sequence[Stopped] = ()) -> Played:
+        """Package this cluster's *impacts*, one per failure, for reuse on a changed cluster."""
         state, states, workloads = self.start.settled, self.baseline.states, self.baseline.own.pod_workloads
         nodes = {row: node.name for row, node in enumerate(state.nodes)}
         pods = np.flatnonzero(state.pod_active).tolist()
         return Played(
-            {self._key(failure): one for failure, one in zip(self.failures, stopped, strict=False) if failure.pods},
+            {
+                self._key(failure): impact
+                for failure, impact in zip(self.failures, impacts, strict=False)
+                if failure.pods
+            },
             frozenset((workloads[pod], state.pod_key(pod), nodes.get(state.pod_node[pod], "")) for pod in pods),
             {vertex: _worst(states.of(vertex), self.begin_s) for vertex in self.baseline.graph.vertices},
         )
@@ -93,33 +98,36 @@ class FailureRuns:
     def _key(self, failure: Failure) -> tuple[str, str]:
         return failure.title, self.start.settled.pod_key(failure.pods[0])
 
-    def _as_before(self, places: Iterable[int]) -> Iterator[tuple[int, Stopped]]:
-        """Those of the failures of pods at *places* in which all that has changed works as it does without them."""
+    def _as_before(self, indices: Iterable[int]) -> Iterator[tuple[int, Stopped]]:
+        """Yield the index and cached impact of each pod failure in *indices* that reaches nothing which has changed."""
         if self.before is None:
             return
-        now, graph = self.played(), self.baseline.graph
-        if any(self.before.baseline.get(vertex, state) != state for vertex, state in now.baseline.items()):
+        current, graph = self.played(), self.baseline.graph
+        if any(self.before.baseline.get(vertex, state) != state for vertex, state in current.baseline.items()):
             return
-        workloads = {workload for workload, _, _ in now.pods ^ self.before.pods}
-        changed = {vertex for own in self._having.values() if not workloads.isdisjoint(own) for vertex in own}
-        for place in places:
-            failure = self.failures[place]
+        workloads = {workload for workload, _, _ in current.pods ^ self.before.pods}
+        changed = {
+            vertex for vertices in self._having.values() if not workloads.isdisjoint(vertices) for vertex in vertices
+        }
+        for index in indices:
+            failure = self.failures[index]
             reached = graph.above(vertex for pod in failure.pods for vertex in self._having[pod])
             if changed.isdisjoint(reached) and self._key(failure) in self.before.stopped:
-                yield place, self.before.stopped[self._key(failure)]
+                yield index, self.before.stopped[self._key(failure)]
 
     def stopped(self) -> list[Stopped]:
         """Return the ``working`` Services that each of the ``failures`` takes down."""
-        results = {self.failures[index]: stopped for index, stopped in self._at_once.items()} | self._screen_nodes()
+        results = {self.failures[index]: impact for index, impact in self._at_once.items()} | self._screen_nodes()
         remaining = [failure for failure in self.failures if failure not in results]
         simulated = self.sweep.map(partial(simulate_stopped, services=self.working), remaining)
         with step(SIMULATE, "standard failures") as progress:
-            for done, (failure, stopped) in enumerate(zip(remaining, simulated, strict=True), 1):
-                results[failure] = stopped
+            for done, (failure, impact) in enumerate(zip(remaining, simulated, strict=True), 1):
+                results[failure] = impact
                 progress.advance(done, len(remaining))
         return [results[failure] for failure in self.failures]
 
     def _screen_nodes(self) -> dict[Failure, Stopped]:
+        """Predict node failures from the graph where that is exact. Small clusters are always simulated."""
         failures = [failure for failure in self.failures if failure.kind == FailureKind.NODE]
         results = {}
         for failure in failures if len(failures) > MAX_EXHAUSTIVE else ():
@@ -129,58 +137,64 @@ class FailureRuns:
         return results
 
     def reach(self, pods: Iterable[int]) -> Services:
-        """The Services that have one of *pods*, or need one, themselves or through others."""
+        """Return the Services that contain one of *pods* or depend on one, directly or indirectly."""
         return self._above({vertex for pod in pods for vertex in self._having[pod]})
 
     def _above(self, vertices: Iterable[Vertex]) -> Services:
+        """Return the Services among *vertices* and their dependents."""
         return frozenset(vertex.key for vertex in self.baseline.graph.above(vertices) if vertex.kind == SERVICE)
 
     @cached_property
     def _having(self) -> Mapping[int, list[Vertex]]:
-        """The workload, Services and consensus groups of each pod."""
-        own, graph = self.baseline.own, self.baseline.graph
-        having = defaultdict(list, {pod: [workload] for pod, workload in enumerate(own.pod_workloads)})
+        """The workload, Services and consensus groups that contain each pod."""
+        intrinsic, graph = self.baseline.own, self.baseline.graph
+        by_pod = defaultdict(list, {pod: [workload] for pod, workload in enumerate(intrinsic.pod_workloads)})
         for vertex in (*graph.of_kind(SERVICE), *graph.of_kind(GROUP)):
-            for pod in own.pods(vertex):
-                having[pod].append(vertex)
-        return having
+            for pod in intrinsic.pods(vertex):
+                by_pod[pod].append(vertex)
+        return by_pod
 
     @cached_property
     def _changed_s(self) -> dict[str, float]:
-        """When each working Service, or a pod that it needs, changes for the last time without a failure."""
+        """The last time that each working Service, or a pod that it depends on, changes in the baseline."""
         baseline, serving = self.baseline, self.baseline.timeline.changes("pod_serving")
-        of_pods = np.zeros(len(baseline.own.pod_workloads))
-        np.maximum.at(of_pods, serving.rows, serving.times_s)
-        np.maximum.at(of_pods, baseline.own.answering[1], baseline.own.answering[0])
+        pod_changes_s = np.zeros(len(baseline.own.pod_workloads))
+        np.maximum.at(pod_changes_s, serving.rows, serving.times_s)
+        np.maximum.at(pod_changes_s, baseline.own.answering[1], baseline.own.answering[0])
         last_s = {name: float(baseline.states.of(service_vertex(name)).times_s[-1]) for name in self.working}
-        for pod in np.flatnonzero(of_pods).tolist():
-            last_s |= {name: max(last_s[name], float(of_pods[pod])) for name in self.reach([pod]) & self.working}
+        for pod in np.flatnonzero(pod_changes_s).tolist():
+            last_s |= {name: max(last_s[name], float(pod_changes_s[pod])) for name in self.reach([pod]) & self.working}
         return last_s
 
     @cached_property
     def _at_once(self) -> dict[int, Stopped]:
-        """What those failures stop that need no run of their hour, by their place in ``failures``."""
+        """The impact of each failure that needs no full run, by its index in ``failures``."""
         if not self.working:
             return dict.fromkeys(range(len(self.failures)), Stopped())
         changing = {name for name, time_s in self._changed_s.items() if time_s >= self.begin_s}
-        reaches = {place: self.reach(one.pods) for place, one in enumerate(self.failures) if one.pods}
+        reaches = {index: self.reach(failure.pods) for index, failure in enumerate(self.failures) if failure.pods}
         if changing:  # their new pods may need a webhook, which the graph does not show
             webhooks_of = self.start.state.cluster.webhooks_of
-            reaches = {place: reach for place, reach in reaches.items() if not any(webhooks_of(sorted(reach)))}
-        reaches = {place: reach & self.working for place, reach in reaches.items()}
-        found = {place: Stopped() for place, reach in reaches.items() if not reach}
-        found.update(self._as_before(place for place, reach in reaches.items() if changing.isdisjoint(reach)))
-        runs = _disjoint({place: reach for place, reach in reaches.items() if place not in found})
+            reaches = {index: reach for index, reach in reaches.items() if not any(webhooks_of(sorted(reach)))}
+        reaches = {index: reach & self.working for index, reach in reaches.items()}
+        impacts = {index: Stopped() for index, reach in reaches.items() if not reach}
+        impacts.update(self._as_before(index for index, reach in reaches.items() if changing.isdisjoint(reach)))
+        runs = _disjoint({index: reach for index, reach in reaches.items() if index not in impacts})
         with step(SIMULATE, "pod failures") as progress:
-            for done, (places, services) in enumerate(runs):
+            for done, (indices, services) in enumerate(runs):
                 progress.advance(done, len(runs))
-                stopped, undecided = self._first_seconds([self.failures[place] for place in places], services)
-                undecided = (undecided | changing) - stopped.fail
-                found |= {one: stopped.among(reaches[one]) for one in places if undecided.isdisjoint(reaches[one])}
-        return found
+                impact, undecided = self._first_seconds([self.failures[index] for index in indices], services)
+                undecided = (undecided | changing) - impact.fail
+                impacts |= {
+                    index: impact.among(reaches[index]) for index in indices if undecided.isdisjoint(reaches[index])
+                }
+        return impacts
 
     def _first_seconds(self, failures: Sequence[Failure], services: set[str]) -> tuple[Stopped, Services]:
-        """What *failures* stop of *services* at once, and the Services that they can stop later."""
+        """Inject *failures* into one short run.
+
+        Return their impact on *services*, and the Services that may fail later.
+        """
         at_s = min(self.begin_s, max(self._changed_s[name] for name in services) + FIRST_S)
         faults = (
             fault for failure in failures for fault in build_faults(self.start.settled, failure, at_s, DURATION_S)
@@ -213,27 +227,33 @@ def _find_stopped(health: Health, services: Collection[str], from_s: float) -> S
 
 
 def _worst(steps: Steps, from_s: float) -> int:
+    """Return the worst status in *steps* from *from_s* on."""
     return WORKS if steps is WORKING else int(steps.states[steps.times_s > from_s].max(initial=int(steps.at(from_s))))
 
 
 def _failing_later(health: Health, from_s: float) -> Iterator[Vertex]:
-    """What has lost something for which its pods are made unready or end, and groups that may elect no leader."""
+    """Yield the objects that may go down after a delay: through a probe, an exit, or a failed leader election."""
     states = health.states
-    for need in health.graph.dependencies:
-        if need.kind in (READY, ALIVE) or need.ends_after_s is not None:
-            is_cut = _worst(states.cuts.get(need, WORKING), from_s) != WORKS
-            if is_cut or _worst(states.of(need.target), from_s) >= MAY_FAIL:
-                yield need.source
+    for dependency in health.graph.dependencies:
+        if dependency.kind in (READY, ALIVE) or dependency.ends_after_s is not None:
+            is_cut = _worst(states.cuts.get(dependency, WORKING), from_s) != WORKS
+            if is_cut or _worst(states.of(dependency.target), from_s) >= MAY_FAIL:
+                yield dependency.source
     if has_far_links(health.model):
         yield from (group for group in health.own.groups if _worst(health.own(group), from_s) != WORKS)
 
 
 def _disjoint(reaches: Mapping[int, Services]) -> list[tuple[list[int], set[str]]]:
-    """The keys of *reaches* in lists within which no two have a common Service, each with all its Services."""
-    runs = list[tuple[list[int], set[str]]]()
-    for place in filter(reaches.get, reaches):
-        if (run := next((run for run in runs if run[1].isdisjoint(reaches[place])), None)) is None:
-            runs.append(run := ([], set()))
-        run[0].append(place)
-        run[1].update(reaches[place])
-    return runs
+    """Batch failure indices so that no two in a batch reach the same Service. Return each batch with its Services."""
+    batches = list[tuple[list[int], set[str]]]()
+    for index, services in reaches.items():
+        if not services:
+            continue
+        for indices, covered in batches:
+            if covered.isdisjoint(services):
+                indices.append(index)
+                covered.update(services)
+                break
+        else:
+            batches.append(([index], set(services)))
+    return batches

@@ -1,4 +1,7 @@
-"""Volumes of storage systems that run in the cluster, such as Longhorn: whether lost nodes had all of their copies."""
+"""Decide whether failed nodes held all replicas of a volume on in-cluster storage, such as Longhorn or Rook.
+
+A volume counts as safe only if it has more replicas than storage nodes have failed.
+"""
 
 from collections.abc import Collection, Iterator, Mapping
 
@@ -6,43 +9,49 @@ import numpy as np
 
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.cluster import Volume
-from gxsim.model.k8s.storage_systems import StorageSystem, storage_system
+from gxsim.model.k8s.volume_drivers import StorageSystem, storage_system
 
 
-def only_nodes(state: ClusterState, volumes: Collection[Volume], nodes: Collection[int]) -> dict[str, list[int] | None]:
-    """Those of *nodes* that have all copies of each volume of a storage system, by the volume's name.
+def only_nodes(
+    state: ClusterState, volumes: Collection[Volume], failed_nodes: Collection[int]
+) -> dict[str, list[int] | None]:
+    """Map the name of each volume on in-cluster storage to the *failed_nodes* that hold all its replicas.
 
-    None of them where others have a copy; None where that is not known.
+    The list is empty if a replica survives. The value is None if the input does not show it.
     """
     systems = {volume.name: storage_system(volume) for volume in volumes}
     hosts = {system: set(_hosts(state, system)) for system in set(systems.values()) if system}
     return {
-        volume.name: _only_nodes(state, volume, system, hosts[system], nodes)
+        volume.name: _only_nodes(state, volume, system, hosts[system], failed_nodes)
         for volume in volumes
         if (system := systems[volume.name])
     }
 
 
 def _only_nodes(
-    state: ClusterState, volume: Volume, system: StorageSystem, hosts: set[int], nodes: Collection[int]
+    state: ClusterState, volume: Volume, system: StorageSystem, hosts: set[int], failed_nodes: Collection[int]
 ) -> list[int] | None:
-    lost = hosts.intersection(nodes)
-    if not lost:
+    """Decide ``find_sole_replica_nodes`` for one *volume*, whose *system* stores data on the nodes *hosts*."""
+    failed_hosts = hosts.intersection(failed_nodes)
+    if not failed_hosts:
         return []
-    if lost == hosts:
-        return sorted(lost)
+    if failed_hosts == hosts:
+        return sorted(failed_hosts)
     parameters = _parameters(state, volume)
     if parameters.get("dataLocality") == "strict-local":  # longhorn.io/docs: one copy, on the node of the pod
         users = set(_users(state, volume))
-        return sorted(users & lost) if users else None
+        return sorted(users & failed_hosts) if users else None
     if parameters.get("replicaSoftAntiAffinity") == "enabled":  # Longhorn may then put all copies on one node
         return None
-    copies = next((int(parameters[key]) for key in system.copies if parameters.get(key, "").isdecimal()), 0)
-    return [] if min(copies, len(hosts)) > len(lost) else None
+    replicas = next((int(parameters[key]) for key in system.copies if parameters.get(key, "").isdecimal()), 0)
+    return [] if min(replicas, len(hosts)) > len(failed_hosts) else None
 
 
 def _hosts(state: ClusterState, system: StorageSystem) -> Iterator[int]:
-    """Positions of the nodes whose disks *system* uses; all nodes where its pods do not tell."""
+    """Yield the rows of the nodes whose disks *system* uses.
+
+    Without its pods, assume all nodes unless it may be external.
+    """
     nodes = [
         int(state.pod_node[pod])
         for pod in np.flatnonzero(state.pod_active & (state.pod_node >= 0)).tolist()
@@ -52,18 +61,18 @@ def _hosts(state: ClusterState, system: StorageSystem) -> Iterator[int]:
 
 
 def _parameters(state: ClusterState, volume: Volume) -> Mapping[str, str]:
-    """What *volume* was made with: its own attributes, to which Longhorn and Mayastor copy them, before its class."""
-    own = (volume.spec.get("csi") or {}).get("volumeAttributes") or {}
+    """Merge the StorageClass parameters with the volume's attributes, where Longhorn and Mayastor record them."""
+    attributes = (volume.spec.get("csi") or {}).get("volumeAttributes") or {}
     classes = (
         storage_class.parameters
         for storage_class in state.cluster.storage_classes
         if storage_class.name == volume.storage_class
     )
-    return {**next(classes, {}), **own}
+    return {**next(classes, {}), **attributes}
 
 
 def _users(state: ClusterState, volume: Volume) -> Iterator[int]:
-    """Positions of the nodes with pods that use *volume*."""
+    """Yield the node row of each pod that uses *volume*."""
     for pod in np.flatnonzero(state.pod_active & (state.pod_node >= 0)).tolist():
         template = state.templates[state.pod_template[pod]]
         if volume.claim in template.claim_keys:

@@ -1,4 +1,4 @@
-"""Webhooks that do not answer after a loss, and the workloads whose pods they keep from returning."""
+"""Find the workloads whose replacement pods are rejected because a failure took down an admission webhook."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -25,16 +25,17 @@ REFUSED_BY_WEBHOOKS = TableSchema(
 )
 
 
-def refused_by_webhooks(loss: PlayedLoss) -> Table:
-    """One row for each webhook and each workload of which it refuses a pod from the *loss* on."""
-    rows = (row for row in _rows(loss) if row["runs_webhook"] or is_in_namespace(row["workload"], loss.namespace))
+def refused_by_webhooks(failure: PlayedLoss) -> Table:
+    """Tabulate each webhook and workload whose pods it rejects once the failure has begun."""
+    rows = (row for row in _rows(failure) if row["runs_webhook"] or is_in_namespace(row["workload"], failure.namespace))
     return REFUSED_BY_WEBHOOKS.table(sorted(rows, key=lambda row: (row["webhook"], row["workload"])))
 
 
-def _rows(loss: PlayedLoss) -> Iterator[dict[str, Any]]:
-    state, cluster = loss.state, loss.state.cluster
+def _rows(failure: PlayedLoss) -> Iterator[dict[str, Any]]:
+    """Yield one table row per webhook and workload, in all namespaces."""
+    state, cluster = failure.state, failure.state.cluster
     services = {service.key: service for service in cluster.services}
-    for (name, root), times_s in _refusal_times(loss).items():
+    for (name, root), times_s in _refusal_times(failure).items():
         owner, created_s = state.owners[root], state.pod_created_s[roots(state) == root]
         later_s = created_s[created_s > max(times_s)]
         called = (services[webhook.service] for webhook in cluster.webhooks if webhook.name == name)
@@ -47,17 +48,17 @@ def _rows(loss: PlayedLoss) -> Iterator[dict[str, Any]]:
         }
 
 
-def _refusal_times(loss: PlayedLoss) -> dict[tuple[str, int], list[float]]:
-    """When pods are first and last refused, by webhook and topmost owner; not what was refused before the loss."""
-    events = [event for event in loss.timeline.events if event.denial and event.denial.rule == WEBHOOK]
-    owners = enumerate(loss.state.owners if events else ())
+def _refusal_times(failure: PlayedLoss) -> dict[tuple[str, int], list[float]]:
+    """Collect the times of rejections by webhook name and top-level owner row. Skip pairs that predate the failure."""
+    events = [event for event in failure.timeline.events if event.denial and event.denial.rule == WEBHOOK]
+    owners = enumerate(failure.state.owners if events else ())
     rows = {(owner.kind, owner.key): row for row, owner in owners}
     times_s: dict[tuple[str, int], list[float]] = {}
     for event in events:
         if event.denial and (event.kind, event.name) in rows:
-            key = event.denial.rule_name, _root(loss.state, rows[event.kind, event.name])
+            key = event.denial.rule_name, _root(failure.state, rows[event.kind, event.name])
             times_s.setdefault(key, []).extend((event.time_s, event.last_s or event.time_s))
-    return {key: own for key, own in times_s.items() if min(own) >= loss.lost_s}
+    return {key: rejected_s for key, rejected_s in times_s.items() if min(rejected_s) >= failure.lost_s}
 
 
 def _root(state: ClusterState, owner: int) -> int:
