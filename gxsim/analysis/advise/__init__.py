@@ -1,1 +1,5 @@
-"""``gxsim advise``: rank changes by the downtime, capacity and cost they save. Start with ``advise``."""
+"""``gxsim advise``: rank changes by the downtime, capacity and cost they save.
+
+Start with ``advise``. ``outage_fixes``, ``request_changes`` and ``cost_changes`` each pursue one goal, and
+``resilience`` rejects changes that make any failure worse.
+"""

@@ -1,4 +1,7 @@
-"""Which small changes gain most: the function behind ``gxsim advise``."""
+"""Try small changes to a cluster, and rank them by their effect on downtime, headroom and cost.
+
+Each change is simulated alone. Benefits do not add up, because two changes may need the same capacity.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -29,19 +32,33 @@ from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.util.progress import SIMULATE, step
 
-# A loss takes time in proportion to the pods, and each change is held against all losses. Chosen:
-PODS_BY_TRIES = 30_000  # pods times losses times changes, for each goal
+# A run takes time in proportion to the number of pods, and each change is checked against all failures.
+PODS_BY_TRIES = 30_000  # pods times failures times changes
 MOST_TRIES = 12
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Improvements(Answer):
-    """``gains`` has the changes that gain, ``no_advice`` all else that was looked at.
+    """The result of ``advise``.
 
-    ``played_nodes`` of ``nodes`` were lost and ``played_zones`` of ``zones``; each goal got up to ``tries`` changes.
-    ``usage`` says of how many pods that is known; lower requests were tried if the question ``is_by_usage``, and
-    ``too_low`` are the workloads that use more than they request. ``shapes`` are those that were offered.
-    ``unready`` are the nodes that are not Ready. ``patches`` apply the gains that change a manifest.
+    Attributes
+    ----------
+    gains, no_advice
+        The changes that help, and those that were rejected or not tried.
+    nodes, played_nodes, zones, played_zones
+        How many nodes and zones exist, and how many of them were failed in a simulation.
+    tries
+        The limit on changes per goal.
+    usage, is_by_usage
+        For how many pods the usage is known, and whether lower requests were tried.
+    too_low
+        The workloads that use more than they request.
+    shapes, price_dates
+        The node shapes considered for the workers, and the dates of the list prices used.
+    unready
+        The nodes that are not Ready.
+    patches
+        The patches for the changes that edit a manifest.
     """
 
     gains: Table
@@ -74,12 +91,40 @@ def advise(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Improvements:
-    """The small changes to the cluster at *paths* that gain most in outage time, headroom and price.
+    """Find the small changes that most reduce downtime, add headroom or save cost.
 
-    Outages are those after the loss of one of *most* nodes or zones. *usage* tries requests closer to what pods
-    use. *shapes* are tried in place of the workers, as ``size`` takes them; without any, machine types near theirs.
-    For each goal up to *tries* changes are made; 0 chooses it, and *most*, by the size of the cluster. With *namespace*
-    only its workloads are changed. The other arguments are as for ``place``. Raises ScenarioError.
+    Parameters
+    ----------
+    paths : Case, str, Path or sequence of paths
+        The cluster: a snapshot or manifests, optionally with a Model.
+    shapes : str or sequence of str, optional
+        Node shapes to try in place of the workers, as for ``size``. By default, similar machine types are tried.
+    usage : bool, default False
+        Also try lowering requests towards the measured usage.
+    namespace : str, optional
+        Change only the workloads in this namespace.
+    most : int, optional
+        How many node failures, and how many zone failures, to simulate. 0 chooses by cluster size.
+    tries : int, optional
+        How many changes to try per goal. 0 chooses by cluster size.
+    node_shapes, scheduler, variables, strict
+        As for ``load``.
+
+    Returns
+    -------
+    Improvements
+        The table ``gains`` ranks the changes that help. ``no_advice`` explains the others.
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid, or has no nodes or no pods.
+
+    Examples
+    --------
+    >>> result = gxsim.advise("shop.yaml", most=1, tries=1)
+    >>> result.gains.columns["workload"][0]
+    'shop/cart'
     """
     for name, count in (("most", most), ("tries", tries)):
         if count < 0:
@@ -90,29 +135,29 @@ def advise(
     if not (case.cluster.pods or case.cluster.workloads):
         raise ScenarioError("advise", "the input has no pods; give manifests or a snapshot")
     check_namespace(case, namespace)
-    first = Revision.first(case)
-    state, pods = first.start.state, max(1, len(first.start.state.pod_names))
-    before = Resilience(first.start, most or BUDGET.limit(state))
+    original = Revision.first(case)
+    state, pods = original.start.state, max(1, len(original.start.state.pod_names))
+    before = Resilience(original.start, most or BUDGET.limit(state))
     offered = items_of(shapes) or neighbours(state, workers_of(before))
     pools, notes = pools_of(offered, case.cluster, needs_zones=False) if offered else ([], [])
-    with step(SIMULATE, "node and zone failures") as losses:
-        for done, lost in enumerate(before.losses):
-            losses.advance(done, len(before.losses))
-            before.outages(lost)
+    with step(SIMULATE, "node and zone failures") as progress:
+        for done, failure in enumerate(before.losses):
+            progress.advance(done, len(before.losses))
+            before.outages(failure)
     tries = tries or min(max(PODS_BY_TRIES // (pods * max(1, len(before.losses))), 1), MOST_TRIES)
     requests = request_advice(state, case.model.usage).where(lambda row: is_in_namespace(row["workload"], namespace))
     trials = [
         *outage_gains(before, tries=tries, namespace=namespace),
-        *(request_gains(before, first, requests, tries=tries) if usage else ()),
-        *price_gains(before, first, offered, tries=tries),
+        *(request_gains(before, original, requests, tries=tries) if usage else ()),
+        *price_gains(before, original, offered, tries=tries),
     ]
-    started = first.placed.beginning.with_notes(notes).with_needs(before.outages(NOTHING).health.graph)
-    started = started.with_external_controllers(state, workloads_on_nodes(state, range(len(state.nodes))))
+    summary = original.placed.beginning.with_notes(notes).with_needs(before.outages(NOTHING).health.graph)
+    summary = summary.with_external_controllers(state, workloads_on_nodes(state, range(len(state.nodes))))
     prices = map(checked_price, (*state.nodes, *(pool.node for pool in pools)))
     return Improvements(
         gains=GAINS.table(_ranked(trials)),
         no_advice=NO_ADVICE.table(trial._asdict() for trial in trials if isinstance(trial, NoAdvice)),
-        beginning=with_missing_kinds(started, state, interrupts=True),
+        beginning=with_missing_kinds(summary, state, interrupts=True),
         nodes=len(before.nodes),
         played_nodes=len(before.played_nodes),
         zones=len(before.zones),
@@ -129,6 +174,7 @@ def advise(
 
 
 def _ranked(trials: Sequence[Trial]) -> Iterator[dict[str, Any]]:
+    """Yield the rows of the table ``gains`` by goal, best first, with their ranks."""
     for goal in (OUTAGE, HEADROOM, PRICE):
         gains = (trial for trial in trials if isinstance(trial, Gain) and trial.row["goal"] == goal)
         for rank, gain in enumerate(sorted(gains, key=lambda gain: gain.merit, reverse=True), 1):

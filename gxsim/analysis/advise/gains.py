@@ -1,4 +1,4 @@
-"""The tables of ``advise``, and what each trial of a change gives to them."""
+"""The result tables of ``advise``, and the outcome of trying one change."""
 
 from collections.abc import Sequence
 from typing import Any, NamedTuple
@@ -64,7 +64,10 @@ BEYOND_TRIES = "raise --tries to include it"
 
 
 class Gain(NamedTuple):
-    """A *row* of ``gains`` without its rank; among those of one goal, a larger *merit* ranks first."""
+    """A change that helps.
+
+    *row* is its row of ``gains`` without the rank; within a goal, higher *merit* ranks first.
+    """
 
     row: dict[str, Any]
     merit: tuple[float, ...]
@@ -72,7 +75,7 @@ class Gain(NamedTuple):
 
 
 class NoAdvice(NamedTuple):
-    """A row of ``no_advice``."""
+    """A change that was rejected or not tried, as a row of ``no_advice``."""
 
     goal: str
     verdict: str
@@ -86,13 +89,16 @@ Trial = Gain | NoAdvice
 
 
 def gain(goal: str, merit: tuple[float, ...], patches: Sequence[Patch] = (), **cells: Any) -> Gain:
-    """The Gain with these *cells*; the others are empty."""
+    """Build a Recommendation from the given *cells*, leaving the other columns empty."""
     empty = {column.name: "" if column.type is str else None for column in GAINS.columns}
     return Gain({**empty, "goal": goal, "also_helps": (), "saved_per_month": 0.0, **cells}, merit, patches)
 
 
 def saving(old: Sequence[Node], new: Sequence[Node]) -> dict[str, Any]:
-    """The cells on the price of a change from the nodes *old* to *new*; those that stay need none."""
+    """Compute the cells ``saved_per_month`` and ``currency`` for replacing the nodes *old* with *new*.
+
+    The saving is None if a removed or added node has no price, or if their currencies differ.
+    """
     rows = {row["which"]: row for row in cost_table(old, new).rows()}
     parts = [(sign, rows[which]) for sign, which in ((1, REMOVED), (-1, ADDED)) if rows[which]["nodes"]]
     currencies = {row["currency"] for _, row in parts}

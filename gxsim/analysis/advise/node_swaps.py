@@ -1,4 +1,4 @@
-"""What speaks against taking nodes away, as ``whatif`` finds it on the way, and what the figures depend on."""
+"""Assess the removal or replacement of nodes: what the drains damage, and what the saving depends on."""
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property
@@ -18,7 +18,7 @@ from gxsim.model.k8s.node import ARCH, Node
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted, listed
 
-# The labels of EKS, Karpenter and AKS, with the value spot in either case.
+# Spot labels of EKS, Karpenter and AKS. Their value is "spot", in upper or lower case.
 CAPACITY_TYPES = (
     "eks.amazonaws.com/capacityType",
     "karpenter.sh/capacity-type",
@@ -27,14 +27,14 @@ CAPACITY_TYPES = (
 
 
 class NodeSwap:
-    """The cluster *first*, and *changed* so that the *old* nodes are gone and *new* ones, if any, have come.
+    """A change from the *original* cluster to *changed* that removes the ``old`` nodes and may add ``new`` ones.
 
-    *later* is the room that *first* has for pods that do not run now.
+    *later* measures the original capacity for pods that are not running now, such as those of CronJobs and HPAs.
     """
 
-    def __init__(self, first: Revision, changed: Revision, later: LaterPods):
-        self.first, self.changed, self.later = first, changed, later
-        before, after = first.placed.state, changed.placed.state
+    def __init__(self, original: Revision, changed: Revision, later: LaterPods):
+        self.first, self.changed, self.later = original, changed, later
+        before, after = original.placed.state, changed.placed.state
         self.old = [node for node in before.nodes if node.name not in after.node_index]
         self.new = [node for node in after.nodes if node.name not in before.node_index]
         self.blocked = {row["node"]: row for row in reversed(self._obstacles()) if row["blocks"]}
@@ -44,15 +44,18 @@ class NodeSwap:
         return LaterPods(self.changed.placed)
 
     def _obstacles(self) -> Sequence[dict[str, Any]]:
-        """Those of the drains; of more nodes than ``whatif`` drains, those that are likeliest to block, each alone."""
+        """Return the rows of the drain obstacles.
+
+        With more nodes than ``whatif`` drains, only those most likely to block are drained, each on its own.
+        """
         if len(self.old) <= MOST_DRAINS:
             return self.changed.rolled_out.drain_obstacles
         start, names = self.first.start, {node.name for node in self.old}
-        held = [row for row in held_up(start.state) if start.state.nodes[row].name in names]
-        return [one.cells for row in held[:MOST_DRAINS] for one in blockers_alone(start, [row]) or ()]
+        suspects = [row for row in held_up(start.state) if start.state.nodes[row].name in names]
+        return [blocker.cells for row in suspects[:MOST_DRAINS] for blocker in blockers_alone(start, [row]) or ()]
 
     def harms(self) -> Iterator[str]:
-        """What is lost or stuck on the way; the losses after it are not played here."""
+        """Yield a description of each harm that removing the nodes does. Later failures are not considered."""
         if bare := [pod.key for pod in self.changed.case.removed.pods if pod not in self.first.case.removed.pods]:
             yield f"it deletes {listed(bare, 2)} (bare pod, not recreated)"
         if self.new and (names := self._ended_daemon_sets()):
@@ -62,33 +65,34 @@ class NodeSwap:
         yield from (drain_harm(row) for row in self.changed.rolled_out.drain_obstacles if not row["blocks"])
 
     def undrainable(self) -> set[str]:
-        """The old nodes whose drain is blocked, or costs a voter or a webhook."""
+        """Return the names of the old nodes whose drain is blocked, or loses a voter or a webhook."""
         obstacles = self.changed.rolled_out.drain_obstacles
         return {*self.blocked, *(row["node"] for row in obstacles if row["cause"] in (LOST_VOTER, LOST_WEBHOOK))}
 
     def _ended_daemon_sets(self) -> list[str]:
-        """Those that ran on the old nodes and do not on the new ones; without new ones, on no node."""
+        """List the DaemonSets that ran on the old nodes and have no pod on the new ones, or on any if none are new."""
         after = self.changed.placed.state
         return sorted(_daemon_sets(self.first.placed.state, self.old) - _daemon_sets(after, self.new or after.nodes))
 
     def caveats(self) -> Iterator[str]:
-        """What the gain depends on, or what the way costs."""
-        if away := [gap.name for gap in self.changed.rolled_out.drain_gaps]:
-            yield f"the drains briefly take down {listed(away, 2)}"
+        """Yield the preconditions and minor side effects of the change."""
+        if interrupted := [gap.name for gap in self.changed.rolled_out.drain_gaps]:
+            yield f"the drains briefly take down {listed(interrupted, 2)}"
         if len(self.old) > MOST_DRAINS:
             yield "not all drains were simulated"
         yield from lesser_costs(self.first.placed.state, {node.name for node in self.old})
         yield from self.later.caveats(self.changed_later)
         if names := self._ended_daemon_sets():
             yield f"no node is left for the DaemonSet of {listed(names, 2)}"
-        had, has = ({node.labels.get(ARCH, "") for node in nodes} - {""} for nodes in (self.old, self.new))
-        if has and had - has:
-            yield f"all images must be built for {listed(sorted(has))}"
-        if spot := sum(_is_spot(node) and bool((price := checked_price(node)) and price.listed) for node in self.old):
+        old_archs, new_archs = ({node.labels.get(ARCH, "") for node in nodes} - {""} for nodes in (self.old, self.new))
+        if new_archs and old_archs - new_archs:
+            yield f"all images must be built for {listed(sorted(new_archs))}"
+        spot_prices = (checked_price(node) for node in self.old if _is_spot(node))
+        if spot := sum(bool(price and price.listed) for price in spot_prices):
             yield f"the saving may be smaller: {counted(spot, 'Spot node')} counted at the on-demand price"
 
     def why_no_saving(self) -> str:
-        """Why the prices of the old and the new nodes do not compare, and what to write."""
+        """Explain why the prices of the old and new nodes cannot be compared, and how to correct the input."""
         old, new = cost_of(self.old), cost_of(self.new)
         lacking = []
         if old["without_price"]:
@@ -100,8 +104,8 @@ class NodeSwap:
             lacking.append("the shape has no price (add price=)")
         if lacking:
             return " and ".join(lacking)
-        theirs, own = (money(one["cost_per_month"], one["currency"]) for one in (new, old))
-        costs = f"they cost {theirs} a month{'' if new['currency'] else ' in no currency'} and the workers {own}"
+        new_cost, old_cost = (money(cost["cost_per_month"], cost["currency"]) for cost in (new, old))
+        costs = f"they cost {new_cost} a month{'' if new['currency'] else ' in no currency'} and the workers {old_cost}"
         if not old["currency"]:
             return f"{costs} in no currency; write the shape's price= without one, or {new['currency']} behind theirs"
         if new["currency"] or not (price := checked_price(self.new[0])):
@@ -110,6 +114,7 @@ class NodeSwap:
 
 
 def _daemon_sets(state: ClusterState, nodes: Sequence[Node]) -> set[str]:
+    """Return the keys of the DaemonSets that have a pod on any of *nodes*."""
     rows = {state.node_index[node.name] for node in nodes}
     pods = (pod for pod in state.pod_active.nonzero()[0].tolist() if state.pod_node[pod] in rows)
     return {workload_of(state, pod) for pod in pods if kind_of(state, pod) == "DaemonSet"}

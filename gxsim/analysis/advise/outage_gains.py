@@ -25,8 +25,7 @@ from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.loss import LOOK_S
 from gxsim.analysis.outage.outages import API, CHANCE_S, MAJORITY, Subject
 from gxsim.analysis.remediation.describe import advice_patches, advice_row, describe_change, describe_fixes
-from gxsim.analysis.remediation.fixes import Fix, Fixes, FixKind, format_options
-from gxsim.analysis.remediation.objections import Code, Objection
+from gxsim.analysis.remediation.fixes import Code, Fix, Fixes, FixKind, Objection, format_options
 from gxsim.analysis.remediation.search import Advice, FixSearch, Review, direct_downtime_s, fixed_workloads
 from gxsim.kube.state import PENDING, workload_of
 from gxsim.loader.scenario.targets import Target
@@ -48,16 +47,16 @@ def outage_gains(before: Resilience, *, tries: int, namespace: str = "") -> Iter
     outages = advisor.worst_outages(namespace)
     tried, helped = set[tuple[Target | None, str]](), set[Risk]()
     with step(SIMULATE, "fixes", lambda: len(tried) / max(1, min(tries, len(outages)))):
-        for subject, lost in outages:
-            if (subject, lost.kind) in helped:
+        for subject, failure in outages:
+            if (subject, failure.kind) in helped:
                 continue
-            advice = advisor.diagnose(subject, lost)
-            if not advice.obstacle and (advice.target, lost.kind) not in tried and len(tried) >= tries:
-                yield NoAdvice(OUTAGE, NOT_TRIED, BEYOND_TRIES, _name(subject), lost=lost.label)
+            advice = advisor.diagnose(subject, failure)
+            if not advice.obstacle and (advice.target, failure.kind) not in tried and len(tried) >= tries:
+                yield NoAdvice(OUTAGE, NOT_TRIED, BEYOND_TRIES, _name(subject), lost=failure.label)
                 continue
-            trial, shortened = advisor.try_fixes(advice, lost)
+            trial, shortened = advisor.try_fixes(advice, failure)
             if advice.fixes or advice.rejected:
-                tried.add((advice.target, lost.kind))
+                tried.add((advice.target, failure.kind))
             helped |= shortened
             yield trial
 
@@ -81,38 +80,39 @@ class OutageAdvisor:
         risks = sorted(sorted(self.longest), key=severity, reverse=True)
         outages = ((risk[0], self.longest[risk].lost) for risk in risks if _is_in_scope(risk[0], namespace))
         return [
-            (subject, lost)
-            for subject, lost in outages
-            if subject == API or not self.before.outages(lost).is_implied(subject)
+            (subject, failure)
+            for subject, failure in outages
+            if subject == API or not self.before.outages(failure).is_implied(subject)
         ]
 
-    def diagnose(self, subject: Subject, lost: FailureKey) -> Advice:
-        """Find the workload to fix for the outage of *subject* when *lost* fails."""
-        is_direct = (subject, lost.kind) in self._direct
-        cause = None if is_direct else self._root_causes(self.before.outages(lost)).get(subject)
-        return self.search(lost).diagnose(subject, cause)
+    def diagnose(self, subject: Subject, failure: FailureKey) -> Advice:
+        """Find the workload to fix for the outage that *failure* causes for *subject*."""
+        is_direct = (subject, failure.kind) in self._direct
+        cause = None if is_direct else self._root_causes(self.before.outages(failure)).get(subject)
+        return self.search(failure).diagnose(subject, cause)
 
     def try_fixes(
-        self, advice: Advice, lost: FailureKey, review: Review = lambda fixes: None
+        self, advice: Advice, failure: FailureKey, review: Review = lambda fixes: None
     ) -> tuple[Trial, set[Risk]]:
         """Complete *advice*. Return its row, and the outages that its fix shortens."""
-        search, subject, gains_s = self.search(lost), advice.subject, dict[Fixes, dict[Risk, float]]()
+        search, subject, gains_s = self.search(failure), advice.subject, dict[Fixes, dict[Risk, float]]()
 
         def sweep(fixes: Fixes) -> Objection | None:
+            """Reject *fixes* if they make any failure worse, or only move the outage to another node or zone."""
             start, workloads = search.start(fixes), fixed_workloads(advice.target)
             after = self.before.after_change(start, _hosts(start, workloads)[:MAX_NEW_HOSTS])
             if harm := self.before.harm(after, workloads):
                 return Objection(Code.HARMFUL, harm)
             gains_s[fixes] = self._compare(after)
-            if (subject, lost.kind) not in gains_s[fixes]:
-                return Objection(Code.MOVES_RISK, after.longest[subject, lost.kind].lost.label)
+            if (subject, failure.kind) not in gains_s[fixes]:
+                return Objection(Code.MOVES_RISK, after.longest[subject, failure.kind].lost.label)
             return review(fixes)
 
         if not advice.obstacle:
             search.search(advice, sweep)
         if advice.fixes:
-            return self._gain(advice, lost, gains_s[advice.fixes]), set(gains_s[advice.fixes])
-        no_advice = partial(NoAdvice, OUTAGE, object=_name(subject), lost=lost.label)
+            return self._gain(advice, failure, gains_s[advice.fixes]), set(gains_s[advice.fixes])
+        no_advice = partial(NoAdvice, OUTAGE, object=_name(subject), lost=failure.label)
         for fixes, objection in advice.rejected.items():
             if objection.code == Code.HARMFUL:
                 return no_advice(HARMS, str(objection), change=describe_fixes(search, (*search.applied, *fixes))), set()
@@ -120,13 +120,17 @@ class OutageAdvisor:
         why = "; ".join(filter(None, [str(row["caveat"]), row["tried"]])) or "no known fix applies"
         return no_advice(NO_GAIN if advice.rejected else NONE_APPLIES, why), set()
 
-    def _new_search(self, lost: FailureKey) -> FixSearch:
+    def _new_search(self, failure: FailureKey) -> FixSearch:
+        """Set up the search for fixes against one node or zone failure."""
+
         def rerun(start: Start) -> Health:
-            return FailureSweep(start).simulate(failures_by_key(start.state)[lost])
+            return FailureSweep(start).simulate(failures_by_key(start.state)[failure])
 
         nodes = self.before.start.state.nodes  # no fix helps a cluster of one node without a second
         applied = [] if nodes[1:] else [Fix.for_node(FixKind.ADD_NODE, nodes[0].name)]
-        return FixSearch(self.before.outages(lost), self.before.start.case, rerun, applied, is_zonal=lost.kind == ZONE)
+        return FixSearch(
+            self.before.outages(failure), self.before.start.case, rerun, applied, is_zonal=failure.kind == ZONE
+        )
 
     def _compare(self, after: Resilience) -> dict[Risk, float]:
         """Return the downtime saved for each risk that is gone or clearly shorter in *after*."""
@@ -138,28 +142,34 @@ class OutageAdvisor:
                 gains_s[risk] = gain_s
         return gains_s
 
-    def _gain(self, advice: Advice, lost: FailureKey, gains_s: dict[Risk, float]) -> Gain:
-        search, subject = self.search(lost), advice.subject
-        row, fixes, gain_s = advice_row(search, advice), (*search.applied, *advice.fixes), gains_s[subject, lost.kind]
-        helped = [other for other, kind in gains_s if kind == lost.kind]
-        callers = self._count_callers([other for other in helped if (other, lost.kind) in self._direct])
+    def _gain(self, advice: Advice, failure: FailureKey, gains_s: dict[Risk, float]) -> Gain:
+        """Build the recommendation for *advice*, given the downtime that it saves for each risk."""
+        search, subject = self.search(failure), advice.subject
+        row, fixes, gain_s = (
+            advice_row(search, advice),
+            (*search.applied, *advice.fixes),
+            gains_s[subject, failure.kind],
+        )
+        helped = [other for other, kind in gains_s if kind == failure.kind]
+        callers = self._count_callers([other for other in helped if (other, failure.kind) in self._direct])
         return gain(
             OUTAGE,
-            (lost.kind == NODE, round(gain_s / 60), subject == API, callers, len(helped)),
+            (failure.kind == NODE, round(gain_s / 60), subject == API, callers, len(helped)),
             advice_patches(search, advice),
             **{name: row[name] for name in ("workload", "none_s", "none_with_change_s", "caveat")},
             **saving(self.before.start.state.nodes, search.start(advice.fixes).state.nodes),
             change=describe_change(search, fixes),
             object=_name(subject),
-            lost=lost.label,
+            lost=failure.label,
             gain_s=gain_s,
             also_helps=tuple(dict.fromkeys(_name(other) for other in helped if other.name != subject.name)),
             callers=callers,
-            command=shlex.join(["lose", lost.target]),
+            command=shlex.join(["lose", failure.target]),
             options=format_options(fixes, search.case.cluster),
         )
 
     def _count_callers(self, subjects: list[Subject]) -> int:
+        """Count the further Services that fail when the Services among *subjects* do."""
         services = [subject.name for subject in subjects if subject.kind == SERVICE]
         return len(with_callers(self.before.outages(NOTHING).health.graph, services)) - len(services)
 
@@ -168,14 +178,15 @@ def _longest_direct(cluster: Resilience) -> dict[Risk, Longest]:
     """Find the longest outages that the subjects' own pods cause, which the outage of a dependency would hide."""
     longest = {}
     for subject, kind in cluster.longest:
-        failures = (lost for lost in cluster.losses if lost.kind == kind)
-        outages = (Longest(direct_downtime_s(cluster.outages(lost), subject), lost) for lost in failures)
+        failures = (failure for failure in cluster.losses if failure.kind == kind)
+        outages = (Longest(direct_downtime_s(cluster.outages(failure), subject), failure) for failure in failures)
         if (worst := max(outages, key=lambda outage: outage.down_s)).down_s:
             longest[subject, kind] = worst
     return longest
 
 
 def _hosts(start: Start, workloads: tuple[str, ...]) -> list[str]:
+    """Return the names of the nodes that run pods of *workloads*."""
     state = start.state
     pods = (pod for pod in state.pod_active.nonzero()[0].tolist() if workload_of(state, pod) in workloads)
     return sorted({state.nodes[node].name for pod in pods if (node := state.pod_node[pod]) != PENDING})

@@ -1,4 +1,4 @@
-"""What fewer nodes, or workers of another shape, save: ``size`` proposes them, and the losses are played on them."""
+"""Try to save cost with fewer nodes or another node shape. ``size`` proposes each change, and failures test it."""
 
 import math
 import re
@@ -42,8 +42,8 @@ from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import counted, listed
 
 MOST_NEIGHBOURS = 3
-NEAR = 2.5  # a neighbour has up to so many times more or less CPU and memory: about half or twice as much
-# The part of a type's name that tells its size and its memory for each CPU; what is left names its series.
+NEAR = 2.5  # in CPU and memory; admits machine types of about half or twice the size
+# The part of a machine type's name that encodes its size and memory per CPU. The rest names its series.
 SIZE_IN_NAME = {
     "aws": r"^[cmr]|\..*",
     "gcp": r"-.*",
@@ -55,83 +55,88 @@ FEWER = "fewer nodes"
 
 
 def workers_of(before: Resilience) -> list[Node]:
-    """The nodes that another shape replaces: all but the servers of the control plane."""
-    servers = control_plane_roles(before.start.state, before.start.case.model).nodes
-    return [node for row, node in enumerate(before.start.state.nodes) if row not in servers]
+    """Return all nodes except the control-plane nodes."""
+    control_plane = control_plane_roles(before.start.state, before.start.case.model).nodes
+    return [node for row, node in enumerate(before.start.state.nodes) if row not in control_plane]
 
 
 def neighbours(state: ClusterState, workers: Sequence[Node]) -> list[str]:
-    """Machine types of the same series as most *workers*, and of about their size; the cheapest by the sums first."""
-    types = {name: one for name, one in machine_types().items() if one.allocatable_memory_mib}
-    known = Counter(types.get(machine_type_of(node.labels).lower()) for node in workers)
-    own = next((one for one, _ in known.most_common() if one), None)
-    if own is None:
+    """List machine types of the same series and a similar size as most *workers*, cheapest estimate first."""
+    types = {name: machine for name, machine in machine_types().items() if machine.allocatable_memory_mib}
+    counts = Counter(types.get(machine_type_of(node.labels).lower()) for node in workers)
+    current = next((machine for machine, _ in counts.most_common() if machine), None)
+    if current is None:
         return []
     requested = state.requested[:, [CPU, MEMORY, PODS]].sum(axis=0).tolist()
 
-    def is_near(other: MachineType) -> bool:
-        ratios = (new / old for new, old in zip(_offered(other)[:2], _offered(own), strict=False))
-        return _series(other) == _series(own) and all(1 / NEAR <= ratio <= NEAR for ratio in ratios)
+    def is_similar(other: MachineType) -> bool:
+        ratios = (new / old for new, old in zip(_offered(other)[:2], _offered(current), strict=False))
+        return _series(other) == _series(current) and all(1 / NEAR <= ratio <= NEAR for ratio in ratios)
 
-    def least_price(other: MachineType) -> float:
+    def estimate_price(other: MachineType) -> float:
         nodes = max(amount / offered for amount, offered in zip(requested, _offered(other), strict=True))
         return (math.ceil(nodes) + 1) * float(other.price_per_hour)
 
-    others = (one for one in types.values() if one != own and one.price_per_hour and is_near(one))
-    return [one.type for one in sorted(others, key=least_price)[:MOST_NEIGHBOURS]]
+    others = (
+        machine for machine in types.values() if machine != current and machine.price_per_hour and is_similar(machine)
+    )
+    return [machine.type for machine in sorted(others, key=estimate_price)[:MOST_NEIGHBOURS]]
 
 
 def _series(machine: MachineType) -> tuple[str, ...]:
+    """Return the provider, architecture and series name of a machine type."""
     return machine.provider, machine.arch, re.sub(SIZE_IN_NAME[machine.provider], "", machine.type)
 
 
 def _offered(machine: MachineType) -> tuple[int, int, int]:
+    """Return the allocatable CPU (millicores), memory (bytes) and pods of a machine type."""
     return int(machine.allocatable_cpu_milli), int(machine.allocatable_memory_mib) * 2**20, int(machine.max_pods)
 
 
-def price_gains(before: Resilience, first: Revision, shapes: Sequence[str], *, tries: int) -> Iterator[Trial]:
-    """What comes of the nodes that can go, and of up to *tries* of the *shapes* in place of the workers.
+def price_gains(before: Resilience, original: Revision, shapes: Sequence[str], *, tries: int) -> Iterator[Trial]:
+    """Try removing nodes, and replacing the workers with up to *tries* of the *shapes*.
 
-    Room is left for the loss of a node, and for that of a zone where there is room for it now.
+    Each proposal keeps capacity for a node failure, and for a zone failure if the cluster has that today.
     """
-    zones = [lost for lost in before.losses if lost.kind == ZONE]
-    has_room = bool(zones) and all(map(before.has_room_without, zones))
-    survive, later = [NODE, *[ZONE] * has_room], LaterPods(first.placed)
-    trials = {FEWER: partial(_without_nodes, before, first, tries=tries)}
-    trials |= {f"nodes {shape}": partial(_with_shape, before, first, shape) for shape in shapes[:tries]}
-    with step(SIMULATE, "other nodes") as all_trials:
-        for done, (words, trial) in enumerate(trials.items()):
-            all_trials.advance(done, len(trials))
+    zones = [failure for failure in before.losses if failure.kind == ZONE]
+    survives_zones = bool(zones) and all(map(before.has_room_without, zones))
+    survive = [NODE, ZONE] if survives_zones else [NODE]
+    later = LaterPods(original.placed)
+    trials = {FEWER: partial(_without_nodes, before, original, tries=tries)}
+    trials |= {f"nodes {shape}": partial(_with_shape, before, original, shape) for shape in shapes[:tries]}
+    with step(SIMULATE, "other nodes") as progress:
+        for done, (description, trial) in enumerate(trials.items()):
+            progress.advance(done, len(trials))
             try:
                 yield from trial(survive=survive, later=later)
-            except ScenarioError as error:  # all pods may belong to their nodes, or a Model may name those that go
-                yield NoAdvice(PRICE, NONE_APPLIES, f"cannot be simulated: {error}", change=words)
+            except ScenarioError as error:  # all pods may be bound to their nodes, or the Model may name a removed node
+                yield NoAdvice(PRICE, NONE_APPLIES, f"cannot be simulated: {error}", change=description)
     yield from (NoAdvice(PRICE, NOT_TRIED, BEYOND_TRIES, change=f"nodes {shape}") for shape in shapes[tries:])
 
 
 def _without_nodes(
-    before: Resilience, first: Revision, *, survive: Sequence[str], later: LaterPods, tries: int
+    before: Resilience, original: Revision, *, survive: Sequence[str], later: LaterPods, tries: int
 ) -> Iterator[Trial]:
-    """The nodes that ``size`` lets go.
+    """Try removing the nodes that ``size`` finds unnecessary.
 
-    Where that does harm, those of them that can be drained are tried, else half of them.
+    If that does harm, retry with only those that can be drained, or else with half of them.
     """
-    sizing = size(first.case, survive=survive)
-    names, shown = [row["shape"] for row in sizing.rows_of(REMOVED)], ["size", *_options("--survive", survive)]
+    sizing = size(original.case, survive=survive)
+    names, command = [row["shape"] for row in sizing.rows_of(REMOVED)], ["size", *_options("--survive", survive)]
     if not names:
         yield NoAdvice(PRICE, NO_GAIN, _why_none_goes(sizing), change=FEWER)
     for _ in range(tries):
         if not names:
             return
-        words = _less(names)
-        swap = NodeSwap(first, _at_once(first, words, edits({"remove_node": names})), later)
-        yield (trial := _trial(before, swap, words, shown=shown))
+        description = _less(names)
+        swap = NodeSwap(original, _at_once(original, description, edits({"remove_node": names})), later)
+        yield (trial := _trial(before, swap, description, shown=command))
         if isinstance(trial, Gain) or trial.verdict != HARMS:
             return
-        staying = swap.undrainable()
-        drained = [name for name in names if name not in staying]
-        names = drained if drained != names else names[: len(names) // 2]
-        shown = ["whatif", *_options("--remove-node", names)]
+        undrainable = swap.undrainable()
+        drainable = [name for name in names if name not in undrainable]
+        names = drainable if drainable != names else names[: len(names) // 2]
+        command = ["whatif", *_options("--remove-node", names)]
 
 
 def _less(names: Sequence[str]) -> str:
@@ -139,9 +144,12 @@ def _less(names: Sequence[str]) -> str:
 
 
 def _why_none_goes(sizing: Sizing) -> str:
+    """Explain why ``size`` found no node to remove."""
     lack = ""
     if shortage := sizing.shortage:
-        lack = f"a pod of {shortage.workload} stays Pending" + f" if {shortage.lost} fails" * bool(shortage.lost)
+        lack = f"a pod of {shortage.workload} stays Pending"
+        if shortage.lost:
+            lack += f" if {shortage.lost} fails"
     if sizing.state is None:
         return f"{lack or 'pods stay Pending'}, however many nodes there are"
     if not sizing.is_enough:
@@ -161,26 +169,31 @@ def _why_none_goes(sizing: Sizing) -> str:
 
 def _with_shape(
     before: Resilience,
-    first: Revision,
+    original: Revision,
     shape: str,
     *,
     survive: Sequence[str],
     later: LaterPods,
     max_replicas: bool = False,
 ) -> Iterator[Trial]:
-    """As many of *shape* as ``size`` asks for; where autoscalers lose their maximum with that, as many as it takes."""
+    """Try replacing the workers with as many nodes of *shape* as ``size`` requires.
+
+    If HPAs could then no longer reach ``maxReplicas``, retry with enough nodes for that.
+    """
     workers, nodes = workers_of(before), before.start.state.nodes
-    pool, no_advice = pool_of(workers, first.case.cluster), partial(NoAdvice, PRICE, change=f"nodes {shape}")
+    pool, no_advice = pool_of(workers, original.case.cluster), partial(NoAdvice, PRICE, change=f"nodes {shape}")
     if why := _why_no_shape(workers, pool):
         yield no_advice(NONE_APPLIES, why)
         return
     labelled = pool.shape_like(shape, nodes)
-    sizing = size(first.case, labelled, survive=survive, new_nodes=True, max_replicas=max_replicas)
+    sizing = size(original.case, labelled, survive=survive, new_nodes=True, max_replicas=max_replicas)
     if not (rows := sizing.rows_of(SCHEDULED)):
         why = f" for {sizing.shortage.workload}" if sizing.shortage else ""
         yield no_advice(HARMS, f"no number of these nodes is enough{why}")
         return
-    words = f"replace {counted(len(workers), 'worker')} with {sum(row['nodes'] for row in rows)} of {rows[0]['shape']}"
+    description = (
+        f"replace {counted(len(workers), 'worker')} with {sum(row['nodes'] for row in rows)} of {rows[0]['shape']}"
+    )
     steps = [
         *edits({"add_node": [row["option"].partition(" ")[2] for row in rows]}),
         Edit(name="taints", apply=partial(pool.with_taints, old=nodes)),
@@ -192,16 +205,17 @@ def _with_shape(
         gap = 1 - sizing.bound / sizing.cost_of(SCHEDULED)
         caveats.append(f"tighter packing may need fewer nodes ({gap:.1%} above the lower bound)")
     shown = ["size", "--shape", labelled, "--new-nodes", *_options("--survive", survive)]
-    shown += ["--max-replicas"] * max_replicas
-    swap = NodeSwap(first, _at_once(first, words, steps), later)
-    yield (trial := _trial(before, swap, words, shown=shown, caveats=caveats))
+    if max_replicas:
+        shown.append("--max-replicas")
+    swap = NodeSwap(original, _at_once(original, description, steps), later)
+    yield (trial := _trial(before, swap, description, shown=shown, caveats=caveats))
     is_harm = isinstance(trial, NoAdvice) and trial.verdict == HARMS
     if is_harm and not max_replicas and later.lost_maxima(swap.changed_later):
-        yield from _with_shape(before, first, shape, survive=survive, later=later, max_replicas=True)
+        yield from _with_shape(before, original, shape, survive=survive, later=later, max_replicas=True)
 
 
 def _why_no_shape(workers: Sequence[Node], pool: WorkerPool) -> str:
-    """Why no shape is tried in place of *workers*; empty: one can be."""
+    """Explain why one shape cannot replace *workers*; empty if it can."""
     if not workers:
         return "all nodes are control-plane nodes"
     if pool.apart:
@@ -212,19 +226,25 @@ def _why_no_shape(workers: Sequence[Node], pool: WorkerPool) -> str:
 
 
 def _options(option: str, values: Sequence[str]) -> list[str]:
+    """Repeat *option* before each of *values*, as command-line words."""
     return [word for value in values for word in (option, value)]
 
 
-def _at_once(first: Revision, name: str, steps: Sequence[Edit]) -> Revision:
-    """*first* with all *steps* as one, so that a pod moves once only."""
-    return first.edited([Edit(name=name, apply=partial(reduce, lambda documents, edit: edit.apply(documents), steps))])
+def _at_once(original: Revision, name: str, steps: Sequence[Edit]) -> Revision:
+    """Apply all *steps* as a single edit, so that each pod moves only once."""
+    return original.edited(
+        [Edit(name=name, apply=partial(reduce, lambda documents, edit: edit.apply(documents), steps))]
+    )
 
 
 def _trial(
-    before: Resilience, swap: NodeSwap, words: str, *, shown: Sequence[str], caveats: Sequence[str] = ()
+    before: Resilience, swap: NodeSwap, description: str, *, shown: Sequence[str], caveats: Sequence[str] = ()
 ) -> Trial:
-    """What comes of *swap*, which the command *shown* shows; new nodes gain only if they are known to cost less."""
-    no_advice, start = partial(NoAdvice, PRICE, change=words), swap.changed.start
+    """Recommend or reject *swap*. *shown* is the gxsim command that reproduces it.
+
+    New nodes are recommended only if they are known to cost less.
+    """
+    no_advice, start = partial(NoAdvice, PRICE, change=description), swap.changed.start
     saved = saving(swap.old, swap.new)
     amount = saved["saved_per_month"]
     if amount is not None and amount <= 0:
@@ -239,7 +259,7 @@ def _trial(
     return gain(
         PRICE,
         (amount is not None, amount or 0.0),
-        change=words,
+        change=description,
         **saved,
         cost_per_month=cost_of(swap.new)["cost_per_month"] if swap.new else None,
         caveat=Joined((*([swap.why_no_saving()] if amount is None else ()), *swap.caveats(), *caveats), "; "),

@@ -1,4 +1,4 @@
-"""What the losses of single nodes and zones do to a cluster, and what a change makes worse in any of them."""
+"""Measure how a cluster copes with single node and zone failures, and detect changes that make it worse."""
 
 from __future__ import annotations
 
@@ -21,26 +21,26 @@ from gxsim.kube.state import READY, workload_of
 from gxsim.loader.scenario.targets import place_of
 from gxsim.simulation.dependencies import graph
 from gxsim.simulation.reasons import brief_text
-from gxsim.simulation.results.warning_events import memory_events
+from gxsim.simulation.results.events import memory_events
 from gxsim.util.units import human_duration, listed
 
 NODE, ZONE = FailureKind.NODE, FailureKind.ZONE
 BUDGET = Budget(pod_runs=6000, minimum=2, maximum=12)  # for nodes, and again for zones
-NOTHING = FailureKey("", "")  # the baseline
+NOTHING = FailureKey("", "")  # no failure
 
 
 class Longest(NamedTuple):
-    """The longest outage of a subject in the losses of one kind; inf where it does not end."""
+    """The longest downtime of a subject in one kind of failure (inf if permanent), and the failure behind it."""
 
     down_s: float
     lost: FailureKey
 
 
 class Resilience:
-    """The cluster at *start* without any one of up to *most* nodes, and of as many zones.
+    """The effects of failing up to *most* nodes, and as many zones, one at a time. Runs are cached.
 
-    The nodes that are *first* are played in any case; then the riskiest ones. An only
-    zone is lost only where the cluster *had_zones*, several, before a change.
+    The nodes named in *first* are always included, followed by the riskiest. A sole zone is failed only if the cluster
+    *had_zones*, meaning several, before a change.
     """
 
     def __init__(self, start: Start, most: int, first: Collection[str] = (), *, had_zones: bool = False):
@@ -53,26 +53,26 @@ class Resilience:
         self._outages: dict[FailureKey, Outages] = {}
 
     def after_change(self, start: Start, also: Collection[str] = ()) -> Resilience:
-        """The changed cluster at *start*, held against the same losses, and *also* those of some nodes."""
+        """Return the Resilience of the changed cluster at *start*, for the same failures plus the nodes in *also*."""
         return Resilience(start, self.most, [*self.played_nodes, *also], had_zones=bool(self.zones))
 
-    def outages(self, lost: FailureKey) -> Outages:
-        """Those after the loss of *lost*, which is played once."""
-        if lost not in self._outages:
-            health = self.sweep.baseline if lost == NOTHING else self.sweep.simulate(self._failures[lost])
-            self._outages[lost] = Outages(health, BEGIN_S, self.sweep.baseline)
-        return self._outages[lost]
+    def outages(self, failure: FailureKey) -> Outages:
+        """Return the outages in *failure*, simulating it on first use."""
+        if failure not in self._outages:
+            health = self.sweep.baseline if failure == NOTHING else self.sweep.simulate(self._failures[failure])
+            self._outages[failure] = Outages(health, BEGIN_S, self.sweep.baseline)
+        return self._outages[failure]
 
     @cached_property
     def only_node(self) -> dict[Subject, str]:
-        """The node of each subject that has all its pods on one."""
-        quiet = self.outages(NOTHING)
-        nodes = {subject: set(quiet.nodes_before(subject).values()) for subject in quiet.pods}
-        return {subject: quiet.state.nodes[rows.pop()].name for subject, rows in nodes.items() if len(rows) == 1}
+        """The node of each subject whose pods all run on a single one."""
+        baseline = self.outages(NOTHING)
+        nodes = {subject: set(baseline.nodes_before(subject).values()) for subject in baseline.pods}
+        return {subject: baseline.state.nodes[rows.pop()].name for subject, rows in nodes.items() if len(rows) == 1}
 
     @cached_property
     def losses(self) -> list[FailureKey]:
-        """Those that are played: nodes, then zones."""
+        """The failures to simulate: nodes, then zones."""
         ready = {node.name for node in self.nodes}
         nodes = [name for name in dict.fromkeys(self._first) if name in ready]
         if len(nodes) < self.most:
@@ -85,11 +85,12 @@ class Resilience:
 
     @property
     def played_nodes(self) -> list[str]:
-        return [lost.name for lost in self.losses if lost.kind == NODE]
+        """The names of the nodes whose failure is simulated."""
+        return [failure.name for failure in self.losses if failure.kind == NODE]
 
-    def down_s(self, lost: FailureKey, *, include_preexisting: bool = True) -> dict[Subject, float]:
-        """How long each is down after the loss of *lost* that is at all."""
-        outages = self.outages(lost)
+    def down_s(self, failure: FailureKey, *, include_preexisting: bool = True) -> dict[Subject, float]:
+        """Return the downtime of each subject that goes down in *failure*; inf if it never recovers."""
+        outages = self.outages(failure)
         down = {
             subject: down_s
             for subject, down_s in outages.lasting_s.items()
@@ -103,50 +104,51 @@ class Resilience:
 
     @cached_property
     def longest(self) -> dict[tuple[Subject, str], Longest]:
-        """By subject and kind of loss; only outages that the failure causes."""
+        """The longest outage that failures cause, by subject and kind of failure."""
         longest = dict[tuple[Subject, str], Longest]()
-        for lost in self.losses:
-            for subject, down_s in self.down_s(lost, include_preexisting=False).items():
-                if down_s > longest.get((subject, lost.kind), (0.0,))[0]:
-                    longest[subject, lost.kind] = Longest(down_s, lost)
+        for failure in self.losses:
+            for subject, down_s in self.down_s(failure, include_preexisting=False).items():
+                if down_s > longest.get((subject, failure.kind), (0.0,))[0]:
+                    longest[subject, failure.kind] = Longest(down_s, failure)
         return longest
 
     def longest_s(self, subject: Subject, kind: str) -> float:
-        """The longest outage of *subject* in the losses of a *kind*."""
+        """Return the longest downtime of *subject* in failures of one *kind*, or 0."""
         return self.longest[subject, kind].down_s if (subject, kind) in self.longest else 0.0
 
-    def pending(self, lost: FailureKey, but: Collection[str] = ()) -> Counter[str]:
-        """The pods that are Pending an hour after the loss of *lost*, by workload; *but* those of some."""
-        state = self.outages(lost).state
+    def pending(self, failure: FailureKey, excluded: Collection[str] = ()) -> Counter[str]:
+        """Count the pods that are Pending an hour after *failure*, by workload, except those *excluded*."""
+        state = self.outages(failure).state
         workloads = (workload_of(state, pod) for pod in state.pending_pods())
-        return Counter(name for name in workloads if name not in but)
+        return Counter(name for name in workloads if name not in excluded)
 
     def has_room_without(self, zone: FailureKey) -> bool:
-        """Whether all pods find a node after the loss of *zone*, but for those that no node elsewhere would help."""
+        """Return True if every reschedulable pod finds a node after *zone* fails."""
         state = self.start.state
         rows = self._failures[zone].nodes
-        tied = Counter(
+        pinned = Counter(
             workload_of(state, pod) for pod in pods_on(state, rows) if not is_reschedulable(state, pod, rows)
         )
-        return not self.pending(zone) - self.pending(NOTHING) - tied
+        return not self.pending(zone) - self.pending(NOTHING) - pinned
 
-    def out_of_memory(self, lost: FailureKey) -> dict[str, str]:
-        """The workloads whose pods are killed or evicted for want of memory after the loss of *lost*, with a node."""
-        return {workload: node for node, workload in reversed(memory_events(self.outages(lost).timeline, 0.0))}
+    def out_of_memory(self, failure: FailureKey) -> dict[str, str]:
+        """Map each workload with an OOM kill or memory eviction in *failure* to the first node where it happens."""
+        return {workload: node for node, workload in reversed(memory_events(self.outages(failure).timeline, 0.0))}
 
     @property
     def refused(self) -> int:
-        """How many pods admission refuses when nothing is lost."""
+        """The number of pods that admission rejects in the baseline."""
         return sum(refused_pods(self.outages(NOTHING).state).columns["missing"])
 
-    def harm(self, changed: Resilience, own: Collection[str] = ()) -> str:
-        """The first thing that is worse in the *changed* cluster; empty: nothing is.
+    def harm(self, changed: Resilience, fixed: Collection[str] = ()) -> str:
+        """Describe the first regression in the *changed* cluster; empty if there is none.
 
-        The *own* workloads of a change have more pods, which may lack a node after a loss.
+        Pending pods of the *fixed* workloads are tolerated after a failure, because the fix added those pods.
         """
-        return next(self._harms(changed, own), "")
+        return next(self._harms(changed, fixed), "")
 
-    def _harms(self, changed: Resilience, own: Collection[str]) -> Iterator[str]:
+    def _harms(self, changed: Resilience, fixed: Collection[str]) -> Iterator[str]:
+        """Yield each regression: Pending or rejected pods, lost volumes, resource shortages and longer outages."""
         if names := sorted(changed.pending(NOTHING) - self.pending(NOTHING)):
             state = changed.outages(NOTHING).state
             pods = [pod for pod in state.pending_pods() if workload_of(state, pod) == names[0]]
@@ -157,28 +159,31 @@ class Resilience:
         if why := without_volume(self.start, changed.start):
             yield why
         yield from find_cpu_shortages(self.start.state, changed.start.state, self.start.case.model)
-        had = {(one.kind, name) for one in (NOTHING, *self.losses) for name in self.out_of_memory(one)}
-        for lost in (NOTHING, *changed.losses):
-            killed = changed.out_of_memory(lost)
-            if names := sorted(name for name in killed if (lost.kind, name) not in had):
-                when = f" if {lost.label} fails" * bool(lost.kind)
+        killed_before = {(other.kind, name) for other in (NOTHING, *self.losses) for name in self.out_of_memory(other)}
+        for failure in (NOTHING, *changed.losses):
+            killed = changed.out_of_memory(failure)
+            if names := sorted(name for name in killed if (failure.kind, name) not in killed_before):
+                when = f" if {failure.label} fails" if failure.kind else ""
                 yield f"pods of {listed(names, 2)} run out of memory on {killed[names[0]]}{when}"
-        anyway = self.down_s(NOTHING)
-        if names := [subject.name for subject in changed.down_s(NOTHING) if subject not in anyway]:
+        down_in_baseline = self.down_s(NOTHING)
+        if names := [subject.name for subject in changed.down_s(NOTHING) if subject not in down_in_baseline]:
             yield f"it takes down {listed(names, 2)}"
-        unplayed = {node.name for node in self.nodes} - {*self.played_nodes}
-        for (subject, kind), (down_s, lost) in changed.longest.items():
+        not_simulated = {node.name for node in self.nodes} - {*self.played_nodes}
+        for (subject, kind), (down_s, failure) in changed.longest.items():
             before_s = self.longest_s(subject, kind)
-            is_unknown = subject in anyway or (kind == NODE and self.only_node.get(subject) in unplayed)
-            if down_s > before_s + CHANCE_S * bool(before_s) and not is_unknown:
-                yield f"worse for {subject.name} if {lost.label} fails: {lasts(before_s)} → {lasts(down_s)}"
-        for lost in (lost for lost in changed.losses if lost in self.losses or not unplayed):
-            olds = (self.pending(one, own) for one in self.losses if one.kind == lost.kind)
-            old, new = max(olds, key=Counter.total, default=Counter[str]()), changed.pending(lost, own)
-            if new.total() > old.total():  # which pods wait where room is short is chance, how many is not
-                yield f"pods of {listed(sorted(new - old), 2)} stay Pending if {lost.label} fails"
+            is_unknown = subject in down_in_baseline or (kind == NODE and self.only_node.get(subject) in not_simulated)
+            allowed_s = before_s + CHANCE_S if before_s else 0.0
+            if down_s > allowed_s and not is_unknown:
+                yield f"worse for {subject.name} if {failure.label} fails: {lasts(before_s)} → {lasts(down_s)}"
+        for failure in (failure for failure in changed.losses if failure in self.losses or not not_simulated):
+            pending_before = (self.pending(other, fixed) for other in self.losses if other.kind == failure.kind)
+            old, new = max(pending_before, key=Counter.total, default=Counter[str]()), changed.pending(failure, fixed)
+            if new.total() > old.total():  # which pods stay Pending is random, but not how many
+                yield f"pods of {listed(sorted(new - old), 2)} stay Pending if {failure.label} fails"
 
 
 def lasts(down_s: float | None) -> str:
-    """How long an outage is, in words; None and inf are one that does not end."""
-    return "until repair" if down_s in (None, np.inf) else human_duration(down_s) if down_s else "0"
+    """Format a downtime in seconds. None and inf mean that it lasts until repair."""
+    if down_s in (None, np.inf):
+        return "until repair"
+    return human_duration(down_s) if down_s else "0"

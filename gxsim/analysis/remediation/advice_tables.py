@@ -14,9 +14,8 @@ from gxsim.analysis.core.runner import Future, Loss, Start, node_stop, play
 from gxsim.analysis.outage.loss import LOOK_S, horizon_s
 from gxsim.analysis.outage.outages import API, MAJORITY, Outages, Subject
 from gxsim.analysis.remediation.describe import advice_patches, advice_row
-from gxsim.analysis.remediation.fixes import Fix, FixKind, format_options
+from gxsim.analysis.remediation.fixes import Code, Fix, FixKind, Objection, format_options
 from gxsim.analysis.remediation.more_control_plane_nodes import Servers
-from gxsim.analysis.remediation.objections import Code, Objection
 from gxsim.analysis.remediation.recovery_actions import (
     RECOVERY_ACTIONS,
     SUBJECT,
@@ -65,10 +64,18 @@ ADVICE = TableSchema(
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class AdviceTables(Mapping[str, Table]):
-    """``advice`` and ``recovery_actions`` for the *loss* that gave *health* on *case* with the fixes *made*.
+    """The tables ``advice`` and ``recovery_actions`` for one run, computed on first access.
 
-    Outages count from *from_s* on, in *namespace* if there is one; those named in *left_out* do not. *advise* True
-    tries everything, False nothing, None what takes a few seconds.
+    Attributes
+    ----------
+    case, made
+        The input, and the fixes that the user has already applied to it.
+    loss, health
+        The faults of the run, and its outcome.
+    from_s, namespace, left_out
+        Only outages from this time on, in this namespace and not named in ``left_out`` get advice.
+    advise
+        True tries every fix, False none, and None as many as take a few seconds.
     """
 
     case: Case
@@ -81,15 +88,14 @@ class AdviceTables(Mapping[str, Table]):
     left_out: Collection[str] = ()
     is_of_zones: bool = False
     is_upgrade: bool = False
-    replay: Callable[[Start], Future] | None = None  # where the times of the faults depend on the cluster
+    replay: Callable[[Start], Future] | None = None  # for faults whose timing depends on the cluster, as in a drain
     _made: dict[str, Table] = field(default_factory=dict, init=False)
 
     def __getitem__(self, name: str) -> Table:
-        """The table *name*; raises KeyError."""
         if name not in self._made:
-            make = {ADVICE.name: self._advice, RECOVERY_ACTIONS.name: self._recovery_actions}[name]
+            build = {ADVICE.name: self._advice, RECOVERY_ACTIONS.name: self._recovery_actions}[name]
             with step(SIMULATE, "advice"):
-                self._made[name] = make()
+                self._made[name] = build()
         return self._made[name]
 
     def __contains__(self, name: object) -> bool:
@@ -107,7 +113,7 @@ class AdviceTables(Mapping[str, Table]):
 
     @cached_property
     def _subjects(self) -> list[Subject]:
-        """What is down and gets advice, the worst first."""
+        """The subjects that are down and get advice, longest downtime first."""
         if self.advise is False:
             return []
         outages = self._outages
@@ -122,6 +128,7 @@ class AdviceTables(Mapping[str, Table]):
 
     @property
     def _max_trials(self) -> float:
+        """The number of fixes that may be simulated; inf with ``advise=True``."""
         pods = len(self.health.timeline.state.pod_names)
         if self.advise:
             return inf
@@ -171,9 +178,9 @@ class AdviceTables(Mapping[str, Table]):
         repairs = [Fix.for_node(FixKind.NODE_UP, name) for name in names]
         results = {subject: Advice(subject, outages.lasting_s[subject]) for subject in failed}
         if failed and self._max_trials:
-            loss = Loss(faults=(node_stop(names, BEGIN_S, None),), horizon_s=horizon_s(BEGIN_S, None))
+            spec = Loss(faults=(node_stop(names, BEGIN_S, None),), horizon_s=horizon_s(BEGIN_S, None))
             try:
-                before = Outages.played(search.start(tuple(repairs)), loss, BEGIN_S)
+                before = Outages.played(search.start(tuple(repairs)), spec, BEGIN_S)
             except ScenarioError as error:  # a Placement or another fix may name the pods as they are now
                 for advice in results.values():
                     advice.obstacle = Objection(Code.INVALID, str(error))
@@ -181,7 +188,7 @@ class AdviceTables(Mapping[str, Table]):
                 for subject, advice in results.items():
                     code = Code.NOT_REPRODUCED if before.worked_before(subject) else Code.DOWN_BEFORE
                     advice.obstacle = Objection(code, listed(names, 2))
-                search = FixSearch(before, self.case, partial(_rerun, loss), [*self.made, *repairs])
+                search = FixSearch(before, self.case, partial(_rerun, spec), [*self.made, *repairs])
                 reproduced = [
                     subject for subject in before.lasting_s if subject in failed and before.worked_before(subject)
                 ]
@@ -192,20 +199,23 @@ class AdviceTables(Mapping[str, Table]):
             yield row, advice_patches(search, advice)
 
     def _recovery_actions(self) -> Table:
-        """Outages that are under way get their trials in a cluster of any size, and without the faults."""
+        """Build the table ``recovery_actions``.
+
+        Ongoing outages are simulated without further faults, and regardless of the size of the cluster.
+        """
         outages, start = self._outages, partial(self._search.start, ())
-        under_way = [
+        ongoing = [
             subject
             for subject in self._subjects
             if not outages.worked_before(subject) and is_stranded(outages, subject)
         ]
-        later = [
-            subject for subject in self._subjects if self._max_trials and self.loss.faults and subject not in under_way
+        upcoming = [
+            subject for subject in self._subjects if self._max_trials and self.loss.faults and subject not in ongoing
         ]
-        tables = [recovery_actions(outages, later, start, self.loss)]
-        if under_way:
-            quiet = Loss(faults=(), horizon_s=LOOK_S)
-            tables.insert(0, recovery_actions(Outages.played(start(), quiet, 0.0), under_way, start, quiet))
+        tables = [recovery_actions(outages, upcoming, start, self.loss)]
+        if ongoing:
+            baseline = Loss(faults=(), horizon_s=LOOK_S)
+            tables.insert(0, recovery_actions(Outages.played(start(), baseline, 0.0), ongoing, start, baseline))
         return Table.stacked(tables)
 
 
@@ -214,5 +224,5 @@ def advised_patches(advice: Mapping[str, Table]) -> list[Patch]:
     return [patch for _, patches in advice.results for patch in patches] if isinstance(advice, AdviceTables) else []
 
 
-def _rerun(loss: Loss, start: Start) -> Health:
-    return Health(next(play(start, (), [loss])).timeline, start.case.model)
+def _rerun(spec: Loss, start: Start) -> Health:
+    return Health(next(play(start, (), [spec])).timeline, start.case.model)

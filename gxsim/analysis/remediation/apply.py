@@ -85,11 +85,13 @@ def apply_fixes(case: Case, fixes: Iterable[Fix]) -> Case:
 
 
 def _add_note(case: Case, subject: str, effect: str) -> Case:
+    """Record what a fix does to *subject* as an assumption in the notes of *case*."""
     note = Note(category=ASSUMED, subject=subject, reason=f"--with {effect}", first=True)
     return replace(case, notes=(*case.notes, note))
 
 
 def _add_capacity(case: Case, fix: Fix) -> Case:
+    """Add a worker like the fix's target node, or uncordon that node."""
     cluster = case.cluster
     placement = case.placement if cluster.pods else _current_placement(case)
     node = next(node for node in cluster.nodes if node.name == fix.target.name)
@@ -104,6 +106,7 @@ def _add_capacity(case: Case, fix: Fix) -> Case:
 
 
 def _resize_control_plane(case: Case, fix: Fix) -> Case:
+    """Run the control plane on ``fix.size`` nodes. Raise ScenarioError if that is not possible."""
     start, where = Start(case), Argument("changes", format_fix(fix, case.cluster))
     old = Servers.of(start)
     if not old.api:
@@ -120,6 +123,7 @@ def _resize_control_plane(case: Case, fix: Fix) -> Case:
 
 
 def _move_volume(case: Case, fix: Fix) -> Case:
+    """Move a pod and its node-bound PVs to the node ``fix.argument``. Raise ScenarioError if it does not fit."""
     state, where = Start(case).state, Argument("changes", format_fix(fix, case.cluster))
     pod = find_pods(state, fix.target.key)[0]
     node, key = state.nodes[find_node(state, fix.argument)], state.pod_key(pod)
@@ -134,6 +138,7 @@ def _move_volume(case: Case, fix: Fix) -> Case:
 
 
 def _fix_workload(case: Case, target: Target, fixes: Sequence[Fix]) -> Case:
+    """Patch the workload *target* with all its *fixes*, and roll out the result."""
     cluster, kinds = case.cluster, list(dict.fromkeys(fix.kind for fix in fixes))
     workload = replicated_workloads(cluster)[target]
     if not IN_PLACE_FIXES.issuperset(kinds) and not _is_running(cluster, workload):
@@ -191,6 +196,7 @@ def _is_running(cluster: Cluster, workload: Workload) -> bool:
 
 
 def _standby_assumption(workload: Workload, model: Model) -> str:
+    """Return a clause saying that a second replica must be a standby; empty if it is an ordinary replica."""
     store = store_in_force(model.stores, workload.namespace, workload.name)
     if store.pods_with_data if store else not workload.claim_templates:
         return ""
@@ -218,6 +224,7 @@ def _current_placement(
 
 
 def _is_owned_by(pod: Pod, workload: Workload) -> bool:
+    """Return True if *workload* owns the pod, or would adopt it by its selector."""
     if pod.owner or pod.static or workload.selector is None:
         return pod.owner_key == workload.full_key
     return pod.template.namespace == workload.namespace and workload.selector.matches(pod.template.labels)
@@ -226,13 +233,15 @@ def _is_owned_by(pod: Pod, workload: Workload) -> bool:
 def _standby(workload: Workload, *, is_added: bool) -> Workload:
     """Return a Deployment that the Services of *workload* select. Its volumes are assumed to be wherever it runs."""
     template, label = workload.template, Requirement(STANDBY_LABEL, "In", (workload.name,))
-    apart = PodAffinityTerm(HOSTNAME, workload.selector, namespaces=(workload.namespace,))
+    anti_affinity = PodAffinityTerm(HOSTNAME, workload.selector, namespaces=(workload.namespace,))
     template = replace(
         template,
         labels={**template.labels, STANDBY_LABEL: workload.name},
         claims=(),
         volumes=tuple(volume for volume in template.volumes if "persistentVolumeClaim" not in volume),
-        pod_anti_affinity=replace(template.pod_anti_affinity, required=(*template.pod_anti_affinity.required, apart)),
+        pod_anti_affinity=replace(
+            template.pod_anti_affinity, required=(*template.pod_anti_affinity.required, anti_affinity)
+        ),
     )
     return Workload(
         kind="Deployment",

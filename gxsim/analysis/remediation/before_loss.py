@@ -1,4 +1,4 @@
-"""A snapshot as it was before some of its nodes were lost: ``--with up=worker-2``."""
+"""Rewind a snapshot to before some of its nodes failed, for ``--with up=worker-2``."""
 
 from collections import Counter
 from collections.abc import Collection, Iterator
@@ -13,26 +13,28 @@ from gxsim.model.k8s.pod import Pod
 
 LOSS_TAINTS = (NOT_READY_KEY, UNREACHABLE_KEY, OUT_OF_SERVICE_KEY)
 OVER = ("Succeeded", "Failed")
-SAME_TIME_S = 5.0  # times in objects are whole seconds, by the clocks of several machines; chosen
+SAME_TIME_S = 5.0  # assumed: timestamps are whole seconds, and come from the clocks of several machines
 
 
 def with_nodes_up(cluster: Cluster, names: Collection[str]) -> Cluster:
-    """*cluster* with the nodes *names* Ready, their pods as they were, and without the pods that replace these."""
-    lost_s = {node.name: _lost_s(node) for node in cluster.nodes if node.name in names}
+    """Return *cluster* with the named nodes Ready, their pods restored, and the replacement pods removed."""
+    failed_unix_s = {node.name: _lost_s(node) for node in cluster.nodes if node.name in names}
     nodes = tuple(_ready(node) if node.name in names else node for node in cluster.nodes)
-    pods = [_as_before(pod, lost_s[pod.node_name]) if pod.node_name in names else pod for pod in cluster.pods]
+    pods = [_as_before(pod, failed_unix_s[pod.node_name]) if pod.node_name in names else pod for pod in cluster.pods]
     evicted = [new for old, new in zip(cluster.pods, pods, strict=True) if old.terminating and not new.terminating]
     others = [pod for pod in pods if pod.node_name not in names]
-    successors = set(_successors(evicted, others, min(lost_s.values())))
-    return replace(cluster, nodes=nodes, pods=tuple(pod for pod in pods if pod.key not in successors))
+    replacements = set(_successors(evicted, others, min(failed_unix_s.values())))
+    return replace(cluster, nodes=nodes, pods=tuple(pod for pod in pods if pod.key not in replacements))
 
 
 def _lost_s(node: Node) -> float:
+    """Return the earliest Unix time at which the node may have been marked NotReady; -inf if unknown."""
     return -inf if node.condition_since_unix_s is None else node.condition_since_unix_s - SAME_TIME_S
 
 
-def _is_since(unix_s: float | None, lost_s: float) -> bool:
-    return unix_s is None or unix_s >= lost_s
+def _is_since(unix_s: float | None, failed_unix_s: float) -> bool:
+    """Return True if *unix_s* is unknown, or not before the failure."""
+    return unix_s is None or unix_s >= failed_unix_s
 
 
 def _ready(node: Node) -> Node:
@@ -40,24 +42,24 @@ def _ready(node: Node) -> Node:
     return replace(node, condition="True", condition_since_unix_s=None, taints=taints)
 
 
-def _as_before(pod: Pod, lost_s: float) -> Pod:
-    """*pod* without what the control plane did to it since *lost_s*: it marked it not Ready, and evicted it."""
+def _as_before(pod: Pod, failed_unix_s: float) -> Pod:
+    """Undo what the control plane did to the pod after its node failed: marking it not Ready, and evicting it."""
     if pod.phase in OVER:
         return pod
-    if pod.terminating and _is_since(pod.deleted_unix_s, lost_s):
+    if pod.terminating and _is_since(pod.deleted_unix_s, failed_unix_s):
         pod = replace(pod, terminating=False, disrupted=False, deleted_unix_s=None, deletion_grace_s=None)
     has_run = pod.phase in ("Running", "Unknown") and not pod.waiting
-    if has_run and not pod.ready and _is_since(pod.ready_since_unix_s, lost_s):
+    if has_run and not pod.ready and _is_since(pod.ready_since_unix_s, failed_unix_s):
         pod = replace(pod, phase="Running", ready=True, ready_since_unix_s=pod.started_unix_s)
     return pod
 
 
-def _successors(evicted: list[Pod], others: list[Pod], lost_s: float) -> Iterator[str]:
-    """Keys of those of the *others* that were made for the *evicted* pods: the least advanced of their owners'."""
+def _successors(evicted: list[Pod], others: list[Pod], failed_unix_s: float) -> Iterator[str]:
+    """Yield the keys of the *others* that replace *evicted* pods, choosing each owner's least advanced new pods."""
     counts = Counter(
         pod.owner_key for pod in evicted if pod.owner and pod.owner.kind not in ("StatefulSet", "DaemonSet")
     )
-    new = (pod for pod in others if not pod.terminating and _is_since(pod.created_unix_s, lost_s))
+    new = (pod for pod in others if not pod.terminating and _is_since(pod.created_unix_s, failed_unix_s))
     for pod in sorted(new, key=lambda pod: (pod.ready, bool(pod.node_name), -(pod.created_unix_s or 0.0))):
         if counts[pod.owner_key] and pod.phase not in OVER:
             counts[pod.owner_key] -= 1

@@ -100,6 +100,7 @@ class Candidates:
         return is_single and workload.kind == "StatefulSet" and workload.replicas > 1
 
     def _redundancy(self, subject: Subject, target: Target, *, can_spread: bool) -> list[Fixes]:
+        """List the combinations of a second replica, a PDB and a spread constraint that apply to *target*."""
         workload, hosts = self.workloads[target], set(self.run.nodes_before(subject).values())
         pdb: list[Fixes] = [(Fix(FixKind.PDB, target),)] if hosts & self.drained else []
         spread: list[Fixes] = [(Fix(self.spread, target),)] if hosts & self.affected else []
@@ -139,13 +140,13 @@ class Candidates:
 
     def _access_to_nodes(self, target: Target) -> list[Fixes]:
         """List the ways to use a node that only a cordon or taints rule out, one for each set of taints."""
-        template, ways = self.workloads[target].template, dict[Fixes, Fixes]()
+        template, options = self.workloads[target].template, dict[Fixes, Fixes]()
         for node in (self.nodes[row] for row in sorted(allowed_nodes(template, self.nodes) - self.affected)):
             tolerations = tuple(Fix(FixKind.TOLERATE_TAINT, target, key) for key in _untolerated_keys(template, node))
             uncordon = [Fix.for_node(FixKind.UNCORDON, node.name)] if node.unschedulable else []
             if node.ready and (tolerations or uncordon):
-                ways.setdefault(tolerations, (*uncordon, *tolerations))
-        return [ways[tolerations] for tolerations in sorted(ways, key=len)]
+                options.setdefault(tolerations, (*uncordon, *tolerations))
+        return [options[tolerations] for tolerations in sorted(options, key=len)]
 
     def _is_pinned(self, template: PodTemplate) -> bool:
         """Return True if selectors allow only one node or only affected nodes, although the platform has others."""
@@ -173,5 +174,6 @@ class Candidates:
 
 
 def _untolerated_keys(template: PodTemplate, node: Node) -> list[str]:
+    """Return the keys of the node's permanent taints that *template* does not tolerate."""
     permanent = (taint for taint in node.taints if is_lasting(taint.key))
     return sorted({taint.key for taint in permanent if first_untolerated([taint], template.tolerations)})

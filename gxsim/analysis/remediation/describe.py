@@ -104,12 +104,12 @@ def describe_change(search: FixSearch, fixes: Fixes) -> Change:
 
 
 def describe_fixes(search: FixSearch, fixes: Fixes) -> str:
-    """Name *fixes* in a phrase."""
+    """Join the labels of *fixes* in a phrase."""
     return " and ".join(_label(search, fix) for fix in fixes)
 
 
 def describe_rejected(search: FixSearch, advice: Advice) -> str:
-    """Name the rejected candidates, each with its objection."""
+    """Describe the rejected candidates, each with its objection."""
     return "; ".join(f"{describe_fixes(search, fixes)} ({objection})" for fixes, objection in advice.rejected.items())
 
 
@@ -125,6 +125,7 @@ def list_caveats(search: FixSearch, advice: Advice) -> list[str]:
 
 
 def _label(search: FixSearch, fix: Fix) -> str:
+    """Return the short phrase for *fix* that appears in reports, such as "a second replica"."""
     if fix.kind in CONTROL_PLANE_FIXES:
         old = Servers.of(search.start(()))
         new = chosen_servers(search.start(()), fix.size, may_move=fix.kind == FixKind.ZONAL_CONTROL_PLANE) or old
@@ -139,6 +140,7 @@ def _label(search: FixSearch, fix: Fix) -> str:
 
 
 def _workload_caveats(search: FixSearch, advice: Advice, target: Target) -> Iterator[str]:
+    """Yield the preconditions and side effects of the fix for the workload *target*."""
     state, subject, workload = search.before.state, advice.subject, search.candidates.workloads[target]
     kinds = {fix.kind for fix in advice.fixes}
     yield from (text for kind, text in CAVEATS.items() if kind in kinds)
@@ -168,6 +170,7 @@ def _workload_caveats(search: FixSearch, advice: Advice, target: Target) -> Iter
 
 
 def _control_plane_caveats(search: FixSearch, advice: Advice) -> Iterator[str]:
+    """Yield the preconditions and side effects of a larger control plane, or why none helps."""
     before, old = search.before, Servers.of(search.start(()))
     if not advice.fixes:
         if down := [node.name for node in before.state.nodes if node.name in old.names and not node.ready]:

@@ -24,11 +24,11 @@ from gxsim.loader.scenario.targets import KINDS, top_controller
 from gxsim.model.k8s.cluster import PodDisruptionBudget, Workload
 from gxsim.model.k8s.pod import Pod
 
-MAX_EXTRA_REPLICAS = 100  # replicas that are tried; a budget of 99 % allows an eviction from 100 replicas on
+MAX_EXTRA_REPLICAS = 100  # a PDB with minAvailable 99% allows an eviction from 100 replicas on
 
 
 class Switch(NamedTuple):
-    """Labels of a role that go from one pod (``namespace/name``) to another, which gives its own for them."""
+    """A switchover: *pod* and *other*, both as ``namespace/name``, exchange their values of the role labels *keys*."""
 
     pod: str
     other: str
@@ -36,7 +36,7 @@ class Switch(NamedTuple):
 
 
 class Remedy(NamedTuple):
-    """What to do about a budget: where it is to scale a workload (namespace/kind/name), that and its replicas."""
+    """Advice for a blocked drain. If it scales a *workload* (``namespace/kind/name``), *replicas* is the new count."""
 
     text: str
     workload: str = ""
@@ -45,8 +45,8 @@ class Remedy(NamedTuple):
     patches: tuple[Patch, ...] = ()
 
 
-def budget_remedy(state: ClusterState, pod: int, leaving: Sequence[int], profile: Profile) -> Remedy:
-    """Find a safe way to evict *pod*, which a PDB blocks in *state*, while the nodes *leaving* are cordoned.
+def budget_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], profile: Profile) -> Remedy:
+    """Find a safe way to evict *pod*, which a PDB blocks in *state*, while the nodes *drained_nodes* are cordoned.
 
     Repairing pods, a switchover and more replicas all come before relaxing the PDB.
     """
@@ -70,20 +70,20 @@ def budget_remedy(state: ClusterState, pod: int, leaving: Sequence[int], profile
     if never_allows(pdb):
         text = f"{edit}: it allows no eviction, however many replicas there are"
         return Remedy(text) if operator or owner.replicas < 2 else _patch_pdb(pdb, ONE_AT_A_TIME, text)
-    if remedy := _unhealthy(state, pdb) or _switchover(state, pod, pdb, leaving):
+    if remedy := _unhealthy(state, pdb) or _switchover(state, pod, pdb, drained_nodes):
         return remedy
     selects_role = pdb.selector and role_keys(state, pdb.selector, [pod])
     # An operator sets up further members itself. Its Deployments, such as Rook's, are not sized by a replica count.
     is_operated = owner.workload.operator_owner and owner.kind != "Deployment"
     if not (selects_role or is_operated) and (hazard := check_scale_up(state, pod)):
         return Remedy(f"{edit} during the drain: scaling is unsafe, because {hazard}")
-    extra, problem = _further_replicas(state, pod, row, leaving, profile)
+    extra, problem = _further_replicas(state, pod, row, drained_nodes, profile)
     if problem:
         return Remedy(f"{edit} during the drain: {problem}")
     return _second_for_role(owner, extra) if selects_role else _scale_up(state, owner, owner.replicas + extra)
 
 
-def spread_remedy(state: ClusterState, workload: Workload, leaving: Sequence[int], profile: Profile) -> Remedy:
+def spread_remedy(state: ClusterState, workload: Workload, drained_nodes: Sequence[int], profile: Profile) -> Remedy:
     """Advise ``nodeTaintsPolicy: Honor`` only if it lets a pod of *workload* schedule, and capacity otherwise.
 
     By default a cordoned node counts as an empty domain
@@ -91,7 +91,7 @@ def spread_remedy(state: ClusterState, workload: Workload, leaving: Sequence[int
     """
     is_editable = workload.kind in ("Deployment", "StatefulSet") and not check_edit(workload)
     if is_editable and (patch := honor_taints_patch(workload)):
-        drained = simulate_rescheduling(state, leaving, profile, disruption=Disruption.DRAIN)
+        drained = simulate_rescheduling(state, drained_nodes, profile, disruption=Disruption.DRAIN)
         trial = drained.state
         pods = (decision.pod for decision in drained.pending if workload_of(trial, decision.pod) == workload.key)
         if (pod := next(pods, None)) is not None:
@@ -104,42 +104,41 @@ def spread_remedy(state: ClusterState, workload: Workload, leaving: Sequence[int
 
 
 def _patch_pdb(pdb: PodDisruptionBudget, spec: Mapping[str, object], text: str) -> Remedy:
+    """Return a remedy that patches *spec* into the PDB."""
     return Remedy(text, patches=(Patch("PodDisruptionBudget", pdb.namespace, pdb.name, spec, notes=(f"Fix: {text}",)),))
 
 
-def _unhealthy(state: ClusterState, budget: PodDisruptionBudget) -> Remedy | None:
-    """To get the other pods of *budget* Ready, where it allows an eviction then."""
+def _unhealthy(state: ClusterState, pdb: PodDisruptionBudget) -> Remedy | None:
+    """Advise repairing the unready pods that the PDB selects. Return None if that would not allow an eviction."""
     covered = np.array(
-        [budget in selecting(state, template.namespace, template.labels) for template in state.templates], bool
+        [pdb in selecting(state, template.namespace, template.labels) for template in state.templates], bool
     )
-    lacking = np.flatnonzero(covered[state.pod_template] & state.pod_active & ~state.pod_ready).tolist()
-    status = budget_status(state, budget)
-    if status.current_healthy + len(lacking) <= status.desired_healthy:
+    unready = np.flatnonzero(covered[state.pod_template] & state.pod_active & ~state.pod_ready).tolist()
+    status = budget_status(state, pdb)
+    if status.current_healthy + len(unready) <= status.desired_healthy:
         return None
-    running = [state.pod_key(pod) for pod in lacking if state.pod_node[pod] != PENDING]
+    running = [state.pod_key(pod) for pod in unready if state.pod_node[pod] != PENDING]
     if running:
         return Remedy(f"repair {' and '.join(running[:2])} first, because the PDB counts healthy pods")
-    workloads = sorted({workload_of(state, pod) for pod in lacking})
+    workloads = sorted({workload_of(state, pod) for pod in unready})
     return Remedy(f"uncordon a node for the Pending pods of {' and '.join(workloads[:2])} first, or add one")
 
 
-def _switchover(state: ClusterState, pod: int, budget: PodDisruptionBudget, leaving: Sequence[int]) -> Remedy | None:
-    """To give the role of *pod* that *budget* selects to another pod, where none holds *pod* back without it.
+def _switchover(state: ClusterState, pod: int, pdb: PodDisruptionBudget, drained_nodes: Sequence[int]) -> Remedy | None:
+    """Advise moving the role that the PDB selects to another pod, if no PDB then blocks the eviction of *pod*.
 
     CloudNativePG does so once the node is cordoned (reconcileTargetPrimaryFromPods in internal/controller/replicas.go),
-    and so does the Postgres operator of Zalando (moveMasterPodsOffNode in pkg/controller/node.go).
+    and so does Zalando's Postgres operator (moveMasterPodsOffNode in pkg/controller/node.go).
     """
-    if budget.selector is None:
+    if pdb.selector is None:
         return None
-    own = np.arange(len(state.pod_names)) == pod
-    ready = state.pod_active & state.pod_ready & ~np.isin(state.pod_node, leaving)
-    keys, template = role_keys(state, budget.selector, [pod]), state.templates[state.pod_template[pod]]
-    for other in np.flatnonzero(with_role(state, budget.selector, own, ready & ~own)).tolist():
+    is_holder = np.arange(len(state.pod_names)) == pod
+    ready = state.pod_active & state.pod_ready & ~np.isin(state.pod_node, drained_nodes)
+    keys, template = role_keys(state, pdb.selector, [pod]), state.templates[state.pod_template[pod]]
+    for other in np.flatnonzero(with_role(state, pdb.selector, is_holder, ready & ~is_holder)).tolist():
         labels = _exchanged(template.labels, state.templates[state.pod_template[other]].labels, keys)
-        new_budgets = selecting(state, template.namespace, labels)
-        if budget not in new_budgets and all(
-            budget_status(state, new_budget).disruptions_allowed for new_budget in new_budgets
-        ):
+        new_pdbs = selecting(state, template.namespace, labels)
+        if pdb not in new_pdbs and all(budget_status(state, new_pdb).disruptions_allowed for new_pdb in new_pdbs):
             controller = top_controller(state.owners[root_of(state, pod)])
             text = (
                 f"switch over {controller.kind} {controller.name} to another pod, such as {state.pod_names[other]}: "
@@ -150,7 +149,7 @@ def _switchover(state: ClusterState, pod: int, budget: PodDisruptionBudget, leav
 
 
 def switched(case: Case, switches: Sequence[Switch]) -> Case:
-    """*case* with the roles of pods exchanged."""
+    """Return *case* with the role labels of pods exchanged as *switches* specify."""
     pods = {pod.key: pod for pod in case.cluster.pods}
     for switch in switches:
         pod, other = pods[switch.pod], pods[switch.other]
@@ -165,7 +164,7 @@ def _with_labels_of(pod: Pod, other: Pod, keys: Collection[str]) -> Pod:
 
 
 def _exchanged(labels: Mapping[str, str], others: Mapping[str, str], keys: Collection[str]) -> dict[str, str]:
-    """*labels* with what *others* have for *keys*."""
+    """Return *labels* with the values of *keys* taken from *others*. Keys that *others* lack are removed."""
     unchanged = {key: value for key, value in labels.items() if key not in keys}
     return unchanged | {key: others[key] for key in keys if key in others}
 
@@ -188,42 +187,48 @@ def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> Remedy:
     )
 
 
-def _second_for_role(owner: Owner, further: int) -> Remedy:
-    """To add the pod that can take a role; a StatefulSet may have an operator that it does not name."""
+def _second_for_role(owner: Owner, extra: int) -> Remedy:
+    """Advise adding *extra* pods and switching the role over.
+
+    A StatefulSet may have an operator that it does not name.
+    """
     controller = top_controller(owner)
     through = " through its operator, if it has one," if controller.kind in KINDS else ""
-    pods = owner.replicas + further
+    pods = owner.replicas + extra
     return Remedy(f"set {controller.kind} {controller.name} to {pods} pods{through} and switch over to the new one")
 
 
-def never_allows(budget: PodDisruptionBudget) -> bool:
-    """Whether *budget* allows no eviction of a ready pod, whatever the number of replicas."""
-    return budget.max_unavailable in (0, "0%") or budget.min_available == "100%"
+def never_allows(pdb: PodDisruptionBudget) -> bool:
+    """Return True if the PDB allows no eviction of a ready pod, whatever the number of replicas."""
+    return pdb.max_unavailable in (0, "0%") or pdb.min_available == "100%"
 
 
 def _further_replicas(
-    state: ClusterState, pod: int, owner: int, leaving: Sequence[int], profile: Profile
+    state: ClusterState, pod: int, owner: int, drained_nodes: Sequence[int], profile: Profile
 ) -> tuple[int, str]:
-    """How many more replicas let the budget of *pod* allow an eviction, and why that many are not possible."""
-    trial, controller, budget = state.copy(), state.owners[owner], covering(state, pod)[0]
-    for node in leaving:
+    """Add replicas to a copy of the state until the PDB of *pod* allows an eviction.
+
+    Return how many are needed, and why that is impossible (empty if it is possible).
+    """
+    trial, controller, pdb = state.copy(), state.owners[owner], covering(state, pod)[0]
+    for node in drained_nodes:
         trial.cordon(node)
     admission, framework = Admission(trial), Framework(trial, profile)
     replica = OneReplica(
         name=controller.name, kind=controller.kind, namespace=controller.namespace, workload=controller.name
     )
-    for further in range(1, MAX_EXTRA_REPLICAS + 1):
+    for extra in range(1, MAX_EXTRA_REPLICAS + 1):
         try:
             [new] = replica.create(trial, admission, 1, Recount(REQUESTS))
         except Refused:
-            return further, "a ResourceQuota rejects another replica"
-        trial.scale(owner, controller.replicas + further)
+            return extra, "a ResourceQuota rejects another replica"
+        trial.scale(owner, controller.replicas + extra)
         decision = framework.decide(new)
         if not decision.scheduled:
-            return further, "there is no capacity for another replica"
+            return extra, "there is no capacity for another replica"
         framework.bind(new, decision.node)
         trial.start(new, 0.0)
         trial.mark_pod_ready(new, 0.0)
-        if budget_status(trial, budget).disruptions_allowed or budget not in covering(trial, new):
-            return further, ""  # or the new pod can take the role that the budget is for
+        if budget_status(trial, pdb).disruptions_allowed or pdb not in covering(trial, new):
+            return extra, ""  # or the new pod can take over the role that the PDB protects
     return MAX_EXTRA_REPLICAS, f"{MAX_EXTRA_REPLICAS} more replicas would not be enough"

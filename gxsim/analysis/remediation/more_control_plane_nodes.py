@@ -1,4 +1,4 @@
-"""A control plane on more of the nodes, or on nodes of other zones: ``--with servers=3``."""
+"""Grow the control plane or spread it across zones, for ``--with servers=3`` and ``--with zone-servers=3``."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -12,7 +12,7 @@ from gxsim.model.spec.model import Model
 
 
 class Servers(NamedTuple):
-    """Names of the nodes with an API server, and of those with a member of its etcd."""
+    """The names of the nodes that run kube-apiserver, and of those that run etcd."""
 
     api: tuple[str, ...]
     etcd: tuple[str, ...]
@@ -27,9 +27,10 @@ class Servers(NamedTuple):
 
 
 def chosen_servers(start: Start, count: int, *, may_move: bool) -> Servers | None:
-    """Where *count* API servers and as many members of etcd run; None where too few nodes can be servers.
+    """Choose nodes for *count* API servers and etcd members. Return None if too few nodes are eligible.
 
-    Those that there are stay; with *may_move* only as far as they are spread. Those outside the nodes count.
+    Existing members stay, unless *may_move* allows relocating them for a better spread. Members outside the cluster
+    count towards *count*.
     """
     model, old = start.case.model, Servers.of(start)
     outside = model.control_plane.servers_outside if model.control_plane.servers else start.etcd_outside
@@ -41,7 +42,10 @@ def chosen_servers(start: Start, count: int, *, may_move: bool) -> Servers | Non
 def _chosen(
     start: Start, old: tuple[str, ...], count: int, preferred: Sequence[str], *, may_move: bool
 ) -> tuple[str, ...] | None:
-    """*count* nodes that share as few regions, zones and failure domains as they can; the *old* ones first."""
+    """Pick *count* nodes that share as few regions, zones and failure domains as possible, or return None.
+
+    Ties go to the *old* nodes, then to the *preferred* ones.
+    """
     nodes, domains = start.state.nodes, start.case.model.failure_domains
     count = max(count, len(old))
     chosen = [] if may_move else [node for node in nodes if node.name in old]
@@ -51,21 +55,26 @@ def _chosen(
         shared += sum(domain.has(node) and domain.has(other) for other in chosen for domain in domains)
         return shared, node.name not in old, node.name not in preferred, bool(node.taints), node.name
 
-    free = [node for node in nodes if (node.name in old and may_move) or (node.name not in old and _may_serve(node))]
-    while free and len(chosen) < count:
-        chosen.append(min(free, key=rank))
-        free.remove(chosen[-1])
+    eligible = [
+        node for node in nodes if (node.name in old and may_move) or (node.name not in old and _may_serve(node))
+    ]
+    while eligible and len(chosen) < count:
+        chosen.append(min(eligible, key=rank))
+        eligible.remove(chosen[-1])
     return tuple(sorted(node.name for node in chosen)) if len(chosen) == count else None
 
 
 def _may_serve(node: Node) -> bool:
-    """The control plane runs on Linux only (kubernetes.io/docs/concepts/windows/intro)."""
+    """Return True if the node is Ready, schedulable, not Spot, and runs Linux.
+
+    The control plane runs only on Linux (kubernetes.io/docs/concepts/windows/intro).
+    """
     is_linux = node.labels.get("kubernetes.io/os", "linux") == "linux"
     return is_linux and node.ready and not node.unschedulable and not node.is_spot
 
 
 def with_servers_on(case: Case, old: Servers, new: Servers) -> Model:
-    """The Model of *case* with its control plane on the *new* nodes; the server that led goes on leading."""
+    """Return the Model of *case* with its control plane on the *new* nodes. The leader stays if its node does."""
     groups = tuple(
         replace(group, nodes=new.etcd, node_selector={}) if group.control_plane and new.etcd else group
         for group in case.model.consensus_groups

@@ -85,6 +85,7 @@ def _configured(template: PodTemplate, field: str) -> list[Mapping[str, Any]]:
 
 
 def _any_node(template: PodTemplate, nodes: Sequence[Node]) -> Object:
+    """Build the pod spec patch that drops node constraints but keeps the pods on their OS and architecture."""
     pod_spec: Object = {"nodeName": None} if template.node_name else {}
     if keys := [key for key in template.node_selector if key not in PLATFORM_LABELS]:
         pod_spec["nodeSelector"] = dict.fromkeys(keys)
@@ -97,17 +98,18 @@ def _any_node(template: PodTemplate, nodes: Sequence[Node]) -> Object:
 
 
 def _tolerations(template: PodTemplate, fixes: Sequence[Fix]) -> Object:
-    """Tolerations have no merge key, so the patch repeats those that stay."""
+    """Build the pod spec patch that adds tolerations. They have no merge key, so it repeats those that stay."""
     kept = _configured(template, "tolerations")
     added: list[Object] = [{"key": fix.argument, "operator": "Exists"} for fix in fixes if fix.argument]
     if any(fix.kind == FixKind.FAST_EVICTION for fix in fixes):
-        kept = [item for item in kept if item.get("key") not in EVICTION_TAINTS or item.get("effect") == "NoSchedule"]
+        kept = [rule for rule in kept if rule.get("key") not in EVICTION_TAINTS or rule.get("effect") == "NoSchedule"]
         short = {"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": TOLERATION_S}
         added += [{"key": key, **short} for key in EVICTION_TAINTS]
     return {"tolerations": [*added, *kept]} if added else {}
 
 
 def _spread_constraints(workload: Workload, kinds: Sequence[FixKind]) -> Object:
+    """Build the pod spec patch that adds hard spread constraints, replacing any with the same topology key."""
     keys = [TOPOLOGY_KEYS[kind] for kind in kinds if kind in TOPOLOGY_KEYS]
     # Without Honor, a failed node counts as an empty domain and keeps the replacement pods Pending.
     strict: Object = {"maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule", "nodeTaintsPolicy": "Honor"}
@@ -121,6 +123,7 @@ def _spread_constraints(workload: Workload, kinds: Sequence[FixKind]) -> Object:
 
 
 def _pdb_patch(cluster: Cluster, workload: Workload) -> Patch:
+    """Set ``maxUnavailable: 1`` on the workload's PDB, or create one under a name that is still free."""
     name = workload.name
     for pdb in (pdb for pdb in cluster.disruption_budgets if pdb.namespace == workload.namespace):
         covers = pdb.selector is not None and pdb.selector.matches(workload.template.labels)
@@ -133,6 +136,7 @@ def _pdb_patch(cluster: Cluster, workload: Workload) -> Patch:
 
 
 def _selector(workload: Workload) -> Object:
+    """Return the workload's label selector in manifest form."""
     if workload.selector is None:
         return {"matchLabels": dict(workload.template.labels)}
     selector: Object = {}

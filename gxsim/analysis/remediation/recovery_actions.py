@@ -1,4 +1,4 @@
-"""What ends an outage soonest once its nodes are marked NotReady: actions of an operator, each played on the clock."""
+"""Find the operator action that ends an outage soonest once its nodes are NotReady. Each action is simulated."""
 
 import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -25,7 +25,7 @@ from gxsim.simulation.dependencies.endpoints import since
 from gxsim.simulation.results.services import spent
 from gxsim.util.units import human_duration, listed
 
-TAINT, FORCE, RESTORE = "out-of-service taint", "forced deletion", "restore"  # by their risk, the least first
+TAINT, FORCE, RESTORE = "out-of-service taint", "forced deletion", "restore"  # in order of increasing risk
 RISKS = {
     # https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown
     TAINT: (
@@ -36,10 +36,10 @@ RISKS = {
     FORCE: ("power the node off first, or two pods may run with the same identity",),
     RESTORE: ("writes since the last backup stay on the failed node", "restore only if it cannot be repaired sooner"),
 }
-TAINT_VALUE = "nodeshutdown"  # as in the first of these pages
+TAINT_VALUE = "nodeshutdown"  # the value in the Kubernetes documentation
 RETAIN = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
-ONE_INCIDENT_S = 60.0  # nodes that are marked NotReady within this time are dealt with together; chosen
-ACTS_AFTER_S = 1.0  # the operator acts at once, and yet after the control plane
+ONE_INCIDENT_S = 60.0  # assumed: nodes that turn NotReady within this time belong to one incident
+ACTS_AFTER_S = 1.0  # the operator acts just after the control plane
 SUBJECT = (
     Column("object", str, "Namespace and name of the Service or workload, or name of the consensus group"),
     Column(
@@ -80,102 +80,110 @@ class Script(TypedCell):
 
 
 class Stranded(NamedTuple):
-    """The *pods* of an outage on nodes that are not Ready, with the rows of these, and since when all of them are."""
+    """The pods of an outage that are on NotReady nodes (pod row to node row), and when the last node was marked."""
 
     pods: Mapping[int, int]
     marked_s: float
 
 
-def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Callable[[], Start], loss: Loss) -> Table:
-    """The actions for the first of *subjects* that has pods on such nodes, and for all that are down with it."""
-    found = {subject: stranded for subject in subjects if (stranded := _stranded(before, subject))}
-    first_s = next((stranded.marked_s for stranded in found.values()), 0.0)
-    found = {subject: one for subject, one in found.items() if abs(one.marked_s - first_s) <= ONE_INCIDENT_S}
-    at_s = max((one.marked_s for one in found.values()), default=0.0) + ACTS_AFTER_S
-    found = {subject: one for subject, one in found.items() if before.down_s(subject, at_s) > CHANCE_S}
-    if not found:
-        return RECOVERY_ACTIONS.table(())
-    start, rows = start_of(), {subject: list[dict[str, Any]]() for subject in found}
+def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Callable[[], Start], spec: Loss) -> Table:
+    """Simulate and tabulate the recovery actions for the *subjects* with pods on NotReady nodes.
 
-    def played(action: str, concerned: Mapping[Subject, Stranded]) -> dict[Subject, dict[str, Any]]:
-        after = Outages.played(start, loss, before.from_s, _faults(action, before, _pods(concerned), at_s))
+    Only the incident of the first such subject is covered. *before* is the run of *spec* without any action.
+    """
+    incident = {subject: stranded for subject in subjects if (stranded := _stranded(before, subject))}
+    first_s = next((stranded.marked_s for stranded in incident.values()), 0.0)
+    incident = {
+        subject: stranded
+        for subject, stranded in incident.items()
+        if abs(stranded.marked_s - first_s) <= ONE_INCIDENT_S
+    }
+    at_s = max((stranded.marked_s for stranded in incident.values()), default=0.0) + ACTS_AFTER_S
+    incident = {subject: stranded for subject, stranded in incident.items() if before.down_s(subject, at_s) > CHANCE_S}
+    if not incident:
+        return RECOVERY_ACTIONS.table(())
+    start, rows = start_of(), {subject: list[dict[str, Any]]() for subject in incident}
+
+    def is_applicable(action: str, subject: Subject, stranded: Stranded) -> bool:
+        """Return True if *action* is safe. A restore is the last resort, and needs a PVC."""
+        if action == RESTORE and (_best(rows[subject]) or not any(_claims(before.state, pod) for pod in stranded.pods)):
+            return False
+        return not check_recovery(before, stranded.pods, at_s, deletes_data=action == RESTORE)
+
+    def simulate(action: str, targets: Mapping[Subject, Stranded]) -> dict[Subject, dict[str, Any]]:
+        """Apply *action* to all *targets* in one run, and return the table row of each."""
+        after = Outages.played(start, spec, before.from_s, _faults(action, before, _pods(targets), at_s))
         worse = [f"it is worse for {listed(names, 2)}"] if (names := after.worse_than(before)) else []
-        tried = {}
-        for subject, one in concerned.items():
-            backup = _backup(before, one) if action == RESTORE else None
-            tried[subject] = {
+        results = {}
+        for subject, stranded in targets.items():
+            backup = _backup(before, stranded) if action == RESTORE else None
+            risks = _risks(action, backup, is_lost=_is_lost(before.state, stranded))
+            results[subject] = {
                 "object": subject.name,
                 "kind": subject.kind,
                 "action": action,
-                "nodes": Joined(tuple(_node_names(before.state, one.pods))),
-                "is_under_way": not loss.faults and not before.worked_before(subject),
+                "nodes": Joined(tuple(_node_names(before.state, stranded.pods))),
+                "is_under_way": not spec.faults and not before.worked_before(subject),
                 "at_s": at_s,
                 "left_s": _finite(before.down_s(subject, at_s)),
                 "left_with_action_s": _finite(after.down_s(subject, at_s)),
                 "restore_s": max(backup.restore_s) if backup else None,
-                "commands": _script(action, before.state, one.pods),
-                "risk": Joined(
-                    (
-                        *_risks(action, backup, is_lost=_is_lost(before.state, one)),
-                        *_left_to_do(action, before.state, one),
-                        *worse,
-                    ),
-                    "; ",
-                ),
+                "commands": _script(action, before.state, stranded.pods),
+                "risk": Joined((*risks, *_left_to_do(action, before.state, stranded), *worse), "; "),
             }
-        return tried
+        return results
 
     for action in (TAINT, FORCE, RESTORE):
-        concerned = {
-            subject: one
-            for subject, one in found.items()
-            if (action != RESTORE or (not _best(rows[subject]) and any(_claims(before.state, pod) for pod in one.pods)))
-            and not check_recovery(before, one.pods, at_s, deletes_data=action == RESTORE)
+        targets = {
+            subject: stranded for subject, stranded in incident.items() if is_applicable(action, subject, stranded)
         }
-        if not concerned:
+        if not targets:
             continue
-        tried = played(action, concerned)
-        helped = {subject: concerned[subject] for subject, row in tried.items() if _best([*rows[subject], row]) is row}
-        if helped and _faults(action, before, _pods(helped), at_s) != _faults(action, before, _pods(concerned), at_s):
-            alone = played(action, helped)  # as only their commands are shown
-            if all(_best([*rows[subject], row]) is row for subject, row in alone.items()):
-                tried |= alone
-            else:  # they need what is done for the others
-                commands = _script(action, before.state, _pods(concerned))
+        tried = simulate(action, targets)
+        helped = {subject: targets[subject] for subject, row in tried.items() if _best([*rows[subject], row]) is row}
+        if helped and _faults(action, before, _pods(helped), at_s) != _faults(action, before, _pods(targets), at_s):
+            # Only the commands of the helped subjects are shown, so check that these suffice.
+            narrowed = simulate(action, helped)
+            if all(_best([*rows[subject], row]) is row for subject, row in narrowed.items()):
+                tried |= narrowed
+            else:
+                commands = _script(action, before.state, _pods(targets))
                 tried |= {subject: tried[subject] | {"commands": commands} for subject in helped}
         for subject, row in tried.items():
             rows[subject].append(row)
-    return RECOVERY_ACTIONS.table(row | {"is_best": row is _best(own)} for own in rows.values() for row in own)
+    return RECOVERY_ACTIONS.table(
+        row | {"is_best": row is _best(subject_rows)} for subject_rows in rows.values() for row in subject_rows
+    )
 
 
 def taint_command(node: str) -> list[str]:
-    """The words of the command that marks *node* as out of service."""
+    """Return the words of the kubectl command that marks *node* as out of service."""
     return ["kubectl", "taint", "node", node, f"{OUT_OF_SERVICE_KEY}={TAINT_VALUE}:NoExecute"]
 
 
 def lost_nodes(outages: Outages, subject: Subject) -> set[int]:
-    """Rows of the nodes that are not Ready in the input, and on which a pod of *subject* is or has to be."""
+    """Return the rows of the nodes that are NotReady in the input and that host, or pin, a pod of *subject*."""
     state, timeline, rows = outages.state, outages.timeline, set[int]()
-    lost = {row for row, node in enumerate(state.nodes) if not node.ready}
+    not_ready = {row for row, node in enumerate(state.nodes) if not node.ready}
     exists, nodes = (timeline.at(name, 0.0) for name in ("pod_exists", "pod_node"))
-    for pod in (pod for pod in outages.pods[subject] if lost and exists[pod]):
+    for pod in (pod for pod in outages.pods[subject] if not_ready and exists[pod]):
         possible = {int(nodes[pod])}
         if nodes[pod] == PENDING:
             possible = allowed_nodes(state.templates[state.pod_template[pod]], state.nodes)
             possible = possible.intersection(*(volume_nodes(state, volume) for volume in pinning_volumes(state, pod)))
-        rows |= possible if possible <= lost else set()
+        rows |= possible if possible <= not_ready else set()
     return rows
 
 
 def is_stranded(outages: Outages, subject: Subject) -> bool:
-    """Whether a pod of *subject* is on a node that is not Ready when the clock starts."""
+    """Return True if a pod of *subject* is on a NotReady node at time 0."""
     timeline, pods = outages.timeline, outages.pods[subject]
     exists, nodes = (timeline.at(name, 0.0)[pods] for name in ("pod_exists", "pod_node"))
     return bool((timeline.at("node_ready", 0.0)[nodes[(exists > 0) & (nodes != PENDING)]] != READY).any())
 
 
 def _stranded(outages: Outages, subject: Subject) -> Stranded | None:
-    """The pods of *subject* whose nodes are not Ready during its outage; None where there is none."""
+    """Find the pods of *subject* whose nodes are NotReady during its outage. Return None if there are none."""
     if subject not in outages.series:
         return None
     timeline, series = outages.timeline, since(outages.series[subject], outages.from_s)
@@ -186,15 +194,17 @@ def _stranded(outages: Outages, subject: Subject) -> Stranded | None:
     pods, marked_s = dict[int, int](), begin_s
     for pod in (pod for pod in outages.pods[subject] if exists[pod] and nodes[pod] != PENDING):
         changed_s, changed = timeline.changes("node_ready").of(int(nodes[pod]))
-        times_s, conditions = np.append(-inf, changed_s), np.append(UNKNOWN, changed)  # which no change-point records
+        # no change records the initial condition
+        times_s, conditions = np.append(-inf, changed_s), np.append(UNKNOWN, changed)
         is_marked = (conditions != READY) & (np.append(times_s[1:], inf) > begin_s) & (times_s < (end_s or inf))
         if is_marked.any() and root_of(outages.state, pod) != NO_OWNER:
             pods[pod], marked_s = int(nodes[pod]), max(marked_s, float(times_s[is_marked][0]))
     return Stranded(pods, marked_s) if pods else None
 
 
-def _pods(found: Mapping[Subject, Stranded]) -> dict[int, int]:
-    return {pod: node for stranded in found.values() for pod, node in stranded.pods.items()}
+def _pods(by_subject: Mapping[Subject, Stranded]) -> dict[int, int]:
+    """Merge the pod-to-node maps of several subjects."""
+    return {pod: node for stranded in by_subject.values() for pod, node in stranded.pods.items()}
 
 
 def _script(action: str, state: ClusterState, pods: Mapping[int, int]) -> Script:
@@ -207,7 +217,10 @@ def _finite(seconds: float) -> float | None:
 
 
 def _best(rows: Sequence[dict[str, Any]]) -> dict[str, Any] | None:
-    """The row whose action ends the outage soonest; a later one, with more risk, has to be better than by chance."""
+    """Return the row whose action ends the outage soonest, or None if none helps.
+
+    Rows come in order of risk, so a later one must win by more than ``DOWNTIME_NOISE_S``.
+    """
     best, best_s = None, inf if not rows or rows[0]["left_s"] is None else rows[0]["left_s"]
     for row in (row for row in rows if row["left_with_action_s"] is not None):
         if (left_s := row["left_with_action_s"] + (row["restore_s"] or 0.0)) < best_s - CHANCE_S:
@@ -223,11 +236,12 @@ def _backup(outages: Outages, stranded: Stranded) -> Backup | None:
 
 
 def _is_lost(state: ClusterState, stranded: Stranded) -> bool:
-    """Whether the data of all these pods is lost with its disk."""
+    """Return True if every one of the pods has lost a volume with its disk."""
     return all(lost_volumes_of(state, pod) for pod in stranded.pods)
 
 
 def _risks(action: str, backup: Backup | None, *, is_lost: bool) -> tuple[str, ...]:
+    """Return the warnings for *action*. With a *backup*, the first one states how much data may be lost."""
     if backup is None:
         return RISKS[action]
     risk, *others = ("writes since the last backup are lost with the disk",) if is_lost else RISKS[action]
@@ -235,7 +249,7 @@ def _risks(action: str, backup: Backup | None, *, is_lost: bool) -> tuple[str, .
 
 
 def _left_to_do(action: str, state: ClusterState, stranded: Stranded) -> Iterator[str]:
-    """What the commands of a restore leave to the operator."""
+    """Yield the manual steps that the commands of a restore do not cover."""
     if action == RESTORE and any(kind_of(state, pod) != "StatefulSet" for pod in stranded.pods):
         yield "reapply the PVC manifests once the old PVCs are deleted"
 
@@ -249,17 +263,17 @@ def _claims(state: ClusterState, pod: int) -> tuple[str, ...]:
 
 
 def _volumes(state: ClusterState, pod: int) -> list[Volume | None]:
-    """The volume of each claim of *pod*; None where the input does not have it."""
+    """Return the PV of each PVC of the pod, or None for those that the input lacks."""
     namespace = state.templates[state.pod_template[pod]].namespace
     claims = (state.storage.claims.get(f"{namespace}/{name}") for name in _claims(state, pod))
-    given = {volume.name: volume for volume in state.cluster.volumes if not volume.is_new}
-    return [given.get(claim.volume) if claim else None for claim in claims]
+    input_volumes = {volume.name: volume for volume in state.cluster.volumes if not volume.is_new}
+    return [input_volumes.get(claim.volume) if claim else None for claim in claims]
 
 
 def _taint(before: Outages, node: int, at_s: float) -> Fault:
-    """The taint on *node* until it is Ready again."""
+    """Build the fault that keeps the out-of-service taint on *node* from *at_s* until it is Ready again."""
     times_s, conditions = before.timeline.changes("node_ready").of(node)
-    back_s, name = times_s[(times_s > at_s) & (conditions == READY)], before.state.nodes[node].name
+    ready_s, name = times_s[(times_s > at_s) & (conditions == READY)], before.state.nodes[node].name
     return Fault(
         name=f"{TAINT}/{name}",
         kind="NodeChaos",
@@ -267,16 +281,19 @@ def _taint(before: Outages, node: int, at_s: float) -> Fault:
         selector=FaultSelector(nodes=(name,)),
         parameters={"key": OUT_OF_SERVICE_KEY, "value": TAINT_VALUE},
         at_s=at_s,
-        duration_s=float(back_s[0]) - at_s if len(back_s) else None,
+        duration_s=float(ready_s[0]) - at_s if len(ready_s) else None,
     )
 
 
 def _faults(action: str, before: Outages, pods: Mapping[int, int], at_s: float) -> list[Fault]:
+    """Build the faults that simulate *action* on *pods* (pod row to node row) at *at_s*."""
     if action == TAINT:
         return [_taint(before, node, at_s) for node in sorted(set(pods.values()))]
     state = before.state
     owners = (state.owners[root_of(state, pod)] for pod in pods)
-    selector = FaultSelector(workloads=tuple(dict.fromkeys(f"{one.namespace}/{one.kind}/{one.name}" for one in owners)))
+    selector = FaultSelector(
+        workloads=tuple(dict.fromkeys(f"{owner.namespace}/{owner.kind}/{owner.name}" for owner in owners))
+    )
     delete = Fault(name=action, kind="Operation", action="force-delete", selector=selector, at_s=at_s)
     return [replace(delete, parameters={"claims": action == RESTORE})]
 
@@ -304,7 +321,8 @@ def _commands(action: str, state: ClusterState, pods: Mapping[int, int]) -> Iter
         if claims:
             yield shlex.join([*kubectl, "delete", "pvc", *claims, "--wait=false"])
         names = [state.pod_names[pod]]
-        if state.pod_origin[pod] == ORIGIN_SCHEDULER and kind_of(state, pod) != "StatefulSet":  # a name of gxsim's
+        # gxsim invented this pod's name
+        if state.pod_origin[pod] == ORIGIN_SCHEDULER and kind_of(state, pod) != "StatefulSet":
             labels = state.owners[root_of(state, pod)].template.labels
             selector = ",".join(f"{key}={value}" for key, value in labels.items())
             names = ["-l", selector, "--field-selector", f"spec.nodeName={state.nodes[node].name}"]

@@ -1,4 +1,4 @@
-"""What to change in the workloads at whose Services requests failed, where the run shows it."""
+"""Suggest remedies, by rule and without simulating them, for the Services at which requests failed."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
@@ -9,7 +9,7 @@ import numpy as np
 
 from gxsim.analysis.remediation.safety import check_edit, shared_volumes
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
-from gxsim.kube.kubelet.host_paths import host_paths
+from gxsim.kube.kubelet.empty_dirs import host_paths
 from gxsim.kube.kubelet.pod_timing import StopSignals
 from gxsim.kube.state import NO_OWNER, ClusterState, root_of
 from gxsim.kube.state.timeline import Timeline
@@ -41,7 +41,7 @@ REMEDIES = TableSchema(
 )
 OF_ENDPOINTS = {"no_endpoint", "refused", "no_connection", "no_answer", "timed_out", "no_lookup"}
 ONE_REPLICA = "one replica"
-BY_ADVICE = "see the table advice"  # which has changes that were tried
+BY_ADVICE = "see the table advice"  # that table has simulated fixes
 SHARED_ADDRESS = (
     "raise the limit, or let it see their own addresses by externalTrafficPolicy: Local, the PROXY protocol or "
     "X-Forwarded-For"
@@ -59,33 +59,35 @@ KEEP_REPLICA = "keep a replica for as long as it is called"
 
 
 def remedy_table(failures: Table, plan: Plan, health: Health) -> Table:
-    """The table ``remedies`` for the *failures* of the requests of *plan*."""
+    """Build the table ``remedies`` from the request *failures* of *plan*."""
     endpoints = {stop.name: stop.endpoints for stop in plan.stops if stop.edge is None and not stop.within}
-    dns = next((need.target.key for need in health.graph.needs(DNS)), "")
+    dns = next((dependency.target.key for dependency in health.graph.needs(DNS)), "")
     failed, causes = Counter[str](), defaultdict[str, set[str]](set)
-    lost = Counter[str]()
+    lost_in_flight = Counter[str]()
     for row in failures.rows():
         step = dns if row["cause"] == "no_lookup" else row["step"]
         if row["cause"] in OF_ENDPOINTS and step:
             failed[step] += row["failed"]
             causes[step].add(row["cause"])
         elif row["cause"] == "lost":
-            lost[step] += row["failed"]
+            lost_in_flight[step] += row["failed"]
     for service in health.timeline.state.cluster.services:
         if service.key in failed and service.key not in endpoints:
             endpoints[service.key] = service_endpoints(health.timeline, service)
-    kept = {stop.name for n, stop in enumerate(plan.stops) if (keeping := keeping_of(plan, n)) and keeping.answer_s}
+    keep_alive_steps = {
+        stop.name for index, stop in enumerate(plan.stops) if (keeping := keeping_of(plan, index)) and keeping.answer_s
+    }
     rows = [
         {"step": step, "finding": finding, "remedy": remedy, "failed": count}
         for step, count in failed.most_common()
         if step in endpoints
         for finding, remedy in _findings(
-            health, service_vertex(step), endpoints[step], causes[step], is_kept=step in kept
+            health, service_vertex(step), endpoints[step], causes[step], is_kept=step in keep_alive_steps
         )
     ]
     rows += [
         {"step": step, "finding": finding, "remedy": remedy, "failed": count + failed[step]}
-        for step, count in lost.items()
+        for step, count in lost_in_flight.items()
         if step in endpoints
         for finding, remedy in _short_grace(health, endpoints[step])
     ]
@@ -94,7 +96,7 @@ def remedy_table(failures: Table, plan: Plan, health: Health) -> Table:
 
 
 def _rate_limits(failures: Table, plan: Plan) -> Iterator[dict[str, Any]]:
-    """A row for each step with a rate limit on a path whose requests fail for one."""
+    """Yield a row for each rate limit on a request path that had rate-limited requests."""
     routes, failed = {route.path.name: route for route in plan.routes}, Counter[tuple[str, float, bool]]()
     for row in (row for row in failures.rows() if row["cause"] == "rate_limited"):
         route = routes[row["path"]]
@@ -112,13 +114,13 @@ def _rate_limits(failures: Table, plan: Plan) -> Iterator[dict[str, Any]]:
 
 
 def _short_grace(health: Health, endpoints: Endpoints) -> Iterator[tuple[str, str]]:
-    """That pods are killed when their grace period is over, and do not end by themselves."""
+    """Yield a finding and a remedy if a pod was killed because its grace period ran out."""
     state, replicas = health.timeline.state, endpoints.replicas
     signals_s = state.records.take(StopSignals).signal_s
     for pod, end_s in zip(replicas.pod.tolist(), replicas.end_s.tolist(), strict=True):
         grace_s = float(state.pod_grace_s[pod])
         template = state.templates[state.pod_template[pod]]
-        sleep_s = min(max((one.pre_stop_s for one in template.containers), default=0.0), grace_s)
+        sleep_s = min(max((container.pre_stop_s for container in template.containers), default=0.0), grace_s)
         if pod in signals_s and grace_s - sleep_s - 1e-6 <= end_s - signals_s[pod] < np.inf:
             finding = f"a grace period of {human_duration(grace_s)}, after which pods are killed with requests in them"
             sleep = f"the preStop sleep of {human_duration(sleep_s)} plus " if sleep_s else ""
@@ -131,20 +133,28 @@ def _short_grace(health: Health, endpoints: Endpoints) -> Iterator[tuple[str, st
 def _findings(
     health: Health, service: Vertex, endpoints: Endpoints, causes: set[str], *, is_kept: bool
 ) -> Iterator[tuple[str, str]]:
+    """Yield (finding, remedy) pairs for a Service whose requests failed for the given *causes*.
+
+    *is_kept* means that its callers use keep-alive connections.
+    """
     state, graph, replicas = health.timeline.state, health.graph, endpoints.replicas
     rows = (row for workload in graph.backends[service] for row in graph.workloads[workload])
     workloads = [state.owners[row].workload for row in rows]
     nodes = replicas.node[replicas.begin_s <= 0]
-    if not len(nodes) and workloads and not any(one.replicas or one.kind == "DaemonSet" for one in workloads):
+    if (
+        not len(nodes)
+        and workloads
+        and not any(workload.replicas or workload.kind == "DaemonSet" for workload in workloads)
+    ):
         yield NO_REPLICAS, _if_editable(workloads, KEEP_REPLICA)
         return
     if not len(nodes):
         yield "no ready pod at the start", "see why with gxsim place"
         return
     effects = {event.effect for event in health.timeline.fault_events}
-    # Where callers only have yet to learn of a ready pod, more replicas do not help: the table callers has that.
+    # More replicas do not help if callers have merely not learned of a ready pod. The table callers covers that.
     is_empty = ((endpoints.target >= 0).sum(axis=1) == 0) & ~endpoints.stopping.any(axis=1)
-    is_lost = [health.timeline.at("node_down", time_s)[nodes] > 0 for time_s in endpoints.times_s[is_empty].tolist()]
+    down_masks = [health.timeline.at("node_down", time_s)[nodes] > 0 for time_s in endpoints.times_s[is_empty].tolist()]
     if _is_scaled_to_zero(health.timeline, workloads, endpoints):
         yield NO_REPLICAS, _if_editable(workloads, KEEP_REPLICA)
     elif _is_recreated(health, workloads) and is_empty.any() and Effect.CHANGES_OBJECTS in effects:
@@ -156,7 +166,7 @@ def _findings(
         yield f"a selector that allows only {only}", BY_ADVICE
     elif is_empty.any() and len(nodes) == 1:
         yield ONE_REPLICA, BY_ADVICE
-    elif len(set(nodes.tolist())) == 1 and any(lost.all() for lost in is_lost):
+    elif len(set(nodes.tolist())) == 1 and any(is_down.all() for is_down in down_masks):
         yield f"all its replicas on {state.nodes[nodes[0]].name}", BY_ADVICE
     elif causes & {"no_connection", "timed_out"} and Effect.STOPS_NODES in effects:
         yield DEAD_CONNECTIONS if is_kept else DEAD_ENDPOINTS
@@ -172,7 +182,7 @@ def _findings(
         yield DEAD_CONNECTIONS
     if is_empty.any() and len(nodes) > 1 and Effect.DRAINS_NODES in effects and not _has_budget(health, workloads):
         yield "no PodDisruptionBudget", BY_ADVICE
-    if not any(container.readiness_probe for one in workloads for container in one.template.containers):
+    if not any(container.readiness_probe for workload in workloads for container in workload.template.containers):
         if "refused" in causes and _is_listed_early(endpoints):
             yield (
                 "no readiness probe",
@@ -188,40 +198,42 @@ def _if_editable(workloads: list[Workload], remedy: str) -> str:
 
 
 def _only_node(state: ClusterState, workloads: list[Workload]) -> str:
-    """The one node of several that the selectors of *workloads* allow; empty where they allow more."""
+    """Return the name of the only node, of several, that the selectors of *workloads* allow; otherwise empty."""
     allowed = {row for workload in workloads for row in allowed_nodes(workload.template, state.nodes)}
     return state.nodes[allowed.pop()].name if len(allowed) == 1 < len(state.nodes) else ""
 
 
 def _is_scaled_to_zero(timeline: Timeline, workloads: list[Workload], endpoints: Endpoints) -> bool:
-    """Whether an operator scales one of *workloads*, and all pods of *endpoints* are deleted within a second."""
+    """Return True if a ``scale`` operation on one of *workloads* deletes all pods of *endpoints* within a second."""
 
     def has_pods(time_s: float) -> bool:
-        stay = timeline.at("pod_exists", time_s) & ~timeline.at("pod_terminating", time_s)
-        return bool(stay[endpoints.replicas.pod].any())
+        is_active = timeline.at("pod_exists", time_s) & ~timeline.at("pod_terminating", time_s)
+        return bool(is_active[endpoints.replicas.pod].any())
 
-    keys = {one.key for one in workloads}
-    scales = (one for one in timeline.fault_events if one.action == "scale" and not keys.isdisjoint(one.targets))
-    return any(has_pods(one.time_s - 1e-6) and not has_pods(one.time_s + 1.0) for one in scales)
+    keys = {workload.key for workload in workloads}
+    scales = (
+        event for event in timeline.fault_events if event.action == "scale" and not keys.isdisjoint(event.targets)
+    )
+    return any(has_pods(event.time_s - 1e-6) and not has_pods(event.time_s + 1.0) for event in scales)
 
 
 def _is_recreated(health: Health, workloads: list[Workload]) -> bool:
-    """Whether one of *workloads* has the strategy Recreate, and has had pods of several revisions."""
+    """Return True if one of *workloads* has the Recreate strategy and has had several revisions."""
     state = health.timeline.state
     revisions = Counter(state.owners[owner.parent].workload.full_key for owner in state.owners if owner.parent >= 0)
-    return any(one.update_strategy == "Recreate" and revisions[one.full_key] > 1 for one in workloads)
+    return any(workload.update_strategy == "Recreate" and revisions[workload.full_key] > 1 for workload in workloads)
 
 
 def _has_budget(health: Health, workloads: list[Workload]) -> bool:
     return any(
-        budget.namespace == one.namespace and budget.selector and budget.selector.matches(one.template.labels)
-        for budget in health.timeline.state.cluster.disruption_budgets
-        for one in workloads
+        pdb.namespace == workload.namespace and pdb.selector and pdb.selector.matches(workload.template.labels)
+        for pdb in health.timeline.state.cluster.disruption_budgets
+        for workload in workloads
     )
 
 
 def _is_listed_early(endpoints: Endpoints) -> bool:
-    """Whether a pod refuses connections as an endpoint, and begins to answer while it still is one."""
+    """Return True if a pod became an endpoint while it still refused connections, and then began to serve."""
     replicas = endpoints.replicas
     for owner, begin_s in zip(replicas.owner.tolist(), replicas.begin_s.tolist(), strict=True):
         before = np.searchsorted(endpoints.times_s, begin_s) - 1

@@ -10,13 +10,19 @@ from typing import Any
 import numpy as np
 
 from gxsim.analysis.outage.outages import Outages
-from gxsim.analysis.remediation.fixes import TOLERATION_S, TOPOLOGY_KEYS, Fix, FixKind, replicated_workloads
-from gxsim.analysis.remediation.objections import Code, Objection
+from gxsim.analysis.remediation.fixes import (
+    TOLERATION_S,
+    TOPOLOGY_KEYS,
+    Code,
+    Fix,
+    FixKind,
+    Objection,
+    replicated_workloads,
+)
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.disruption.pdb import selecting
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
-from gxsim.kube.kubelet.empty_dirs import NOT_LASTING, data_directories, empty_dirs
-from gxsim.kube.kubelet.host_paths import host_paths
+from gxsim.kube.kubelet.empty_dirs import NOT_LASTING, data_directories, empty_dirs, host_paths
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState, kind_of, root_of
 from gxsim.model.k8s.cluster import PodDisruptionBudget, Workload
@@ -96,6 +102,7 @@ def shared_volumes(workload: Workload) -> list[str]:
 
 
 def _is_writable(template: PodTemplate, volume: Mapping[str, Any]) -> bool:
+    """Return True unless the volume, or every mount of it, is read-only."""
     if all(source.get("readOnly") for source in volume.values() if isinstance(source, dict)):
         return False
     spec = template.manifest.get("spec") or {}
@@ -106,6 +113,7 @@ def _is_writable(template: PodTemplate, volume: Mapping[str, Any]) -> bool:
 
 
 def _hazards(state: ClusterState, model: Model, fix: Fix, pod: int) -> Iterator[Objection | None]:
+    """Yield the outcome of each safety check on *fix*: an Objection, or None if the check passes."""
     workload = replicated_workloads(state.cluster).get(fix.target) or state.owners[root_of(state, pod)].workload
     if fix.kind not in (FixKind.ADD_NODE, FixKind.UNCORDON):
         yield check_edit(workload)
@@ -133,7 +141,7 @@ def _opens_node(state: ClusterState, template: PodTemplate, fix: Fix, row: int) 
 
 
 def _existing_setting(state: ClusterState, workload: Workload, kind: FixKind) -> str:
-    """Name the setting of *workload* that a fix of *kind* would only repeat."""
+    """Describe the setting of *workload* that a fix of *kind* would only repeat; empty if there is none."""
     template = workload.template
     if kind == FixKind.PDB:  # a pod with two PDBs cannot be evicted at all
         for pdb in selecting(state, workload.namespace, template.labels):
@@ -145,11 +153,8 @@ def _existing_setting(state: ClusterState, workload: Workload, kind: FixKind) ->
             if toleration.key in ("", UNREACHABLE_KEY) and seconds is not None and seconds <= TOLERATION_S:
                 return f"tolerationSeconds: {seconds:g}"
     for rule in template.topology_spread_constraints:
-        is_same = (rule.topology_key, rule.max_skew, rule.when_unsatisfiable) == (
-            TOPOLOGY_KEYS.get(kind),
-            1,
-            "DoNotSchedule",
-        )
+        is_strict = rule.max_skew == 1 and rule.when_unsatisfiable == "DoNotSchedule"
+        is_same = is_strict and rule.topology_key == TOPOLOGY_KEYS.get(kind)
         if is_same and rule.selector and rule.selector.matches(template.labels):
             return f"a topology spread constraint on {rule.topology_key}"
     return ""

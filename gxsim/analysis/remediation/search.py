@@ -12,8 +12,7 @@ from gxsim.analysis.core.runner import Loss, Start
 from gxsim.analysis.outage.outages import API, CHANCE_S, MAJORITY, Outages, Subject
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.candidates import Candidates
-from gxsim.analysis.remediation.fixes import IN_PLACE_FIXES, TOPOLOGY_KEYS, Fix, Fixes, FixKind
-from gxsim.analysis.remediation.objections import Code, Objection
+from gxsim.analysis.remediation.fixes import IN_PLACE_FIXES, TOPOLOGY_KEYS, Code, Fix, Fixes, FixKind, Objection
 from gxsim.analysis.remediation.safety import check_fixes
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.pod_security_enforcement import pod_security_denial
@@ -143,6 +142,7 @@ class FixSearch:
         return {pod: node for pod, node in placement.items() if pod in unready and node not in self.candidates.affected}
 
     def _pods_by_workload(self, subject: Subject) -> dict[Target, int]:
+        """Map each replicated workload behind *subject* to the row of one of its pods."""
         state, pods = self.before.state, dict[Target, int]()
         for pod in self.before.nodes_before(subject):
             if (row := root_of(state, pod)) != NO_OWNER:
@@ -169,6 +169,7 @@ class FixSearch:
         return ()
 
     def _has_ordinary_fix(self, advice: Advice) -> bool:
+        """Return True if the first safe candidate uses only ``ORDINARY_FIXES`` and adds no standby."""
         safe, _ = self._proposals(advice.subject, advice.target)
         return bool(safe) and all(fix.kind in ORDINARY_FIXES and not self.is_standby(fix) for fix in safe[0])
 
@@ -185,6 +186,7 @@ class FixSearch:
         return fix.kind == FixKind.STANDBY
 
     def _evaluate(self, subject: Subject, target: Target | None, fixes: Fixes, best_s: float) -> Objection | None:
+        """Simulate *fixes*. Return None if they cut the downtime below *best_s* without harm, else the objection."""
         try:
             if target and self._unready(fixes, target) > len(self.before.unready(target)):
                 return Objection(Code.NOT_READY)
@@ -209,6 +211,7 @@ class FixSearch:
         return len(self.simulate(fixes).unready(target))
 
     def _find_regression(self, after: Outages, subject: Subject, target: Target) -> Objection | None:
+        """Return an objection if the run *after* a fix hides broken pods, worsens an outage or blocks a drain."""
         before, drained = self.before, self.candidates.drained
         if len(after.unready(target)) < len(before.unready(target)) and self.broken_pods(subject, target):
             return Objection(Code.HIDES_BROKEN_PODS)  # new pods are assumed to work
@@ -244,10 +247,13 @@ class FixSearch:
         return None
 
     def _find_pending(self, fixes: Fixes) -> dict[str, set[str]]:
+        """Map each of the costliest nodes to the workloads that stay Pending if it fails after *fixes*."""
         state, pending = self.start(fixes).state, {}
         for nodes in losses(state, 1, MAX_HEADROOM_CHECKS):
             result = simulate_rescheduling(state, nodes, self.case.profile)
-            pending[state.nodes[nodes[0]].name] = {workload_of(result.state, item.pod) for item in result.pending}
+            pending[state.nodes[nodes[0]].name] = {
+                workload_of(result.state, decision.pod) for decision in result.pending
+            }
         return pending
 
 
@@ -262,17 +268,19 @@ def downtime_s(run: Outages, subject: Subject) -> float:
 
 
 def direct_downtime_s(run: Outages, subject: Subject) -> float:
-    """Ignore an outage that only a dependency causes, since the dependency gets its own fix."""
+    """Return the downtime of *subject*, or 0 if only a dependency causes it, since that gets its own fix."""
     outage = run.by_subject.get(subject)
     return 0.0 if outage and not outage.is_direct else downtime_s(run, subject)
 
 
 def _count_not_evicted(run: Outages, drained: set[int]) -> int:
+    """Count the initial pods that are still on the *drained* nodes at the end of *run*."""
     remains = (run.timeline.at("pod_exists", 0.0) > 0) & run.state.pod_active
     return int((remains & np.isin(run.state.pod_node, list(drained))).sum())
 
 
 def _explain_missing_workload(run: Outages, subject: Subject) -> Objection:
+    """Explain why *subject* has no replicated workload that a fix could change."""
     state, pods = run.state, [*run.nodes_before(subject), *run.pods[subject]]
     if not pods:
         return Objection(Code.NO_PODS)

@@ -1,4 +1,4 @@
-"""A pod and its volumes on another node: which node would take them, and the cluster once they are there."""
+"""Move a pod and its node-bound PVs to another node, for ``--with volume=POD:NODE``."""
 
 from collections.abc import Collection
 from dataclasses import replace
@@ -13,34 +13,34 @@ from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requiremen
 
 
 def nodes_for(case: Case, start: ClusterState, pod: int, *, but: Collection[int] = ()) -> list[str]:
-    """Names of the nodes that fit *pod* if its volumes come along, those with the best score first."""
+    """List the names of the nodes that fit *pod* if its PVs move too, best score first. Skip the rows in *but*."""
     state = start.copy()
     for volume in pinning_volumes(state, pod):
         state.storage.put_volume(replace(volume, node_affinity=None, labels={}))
     template, owner = state.templates[state.pod_template[pod]], int(state.pod_owner[pod])
     state.delete(pod, keep_claims=True)
     row = state.create(state.pod_names[pod], template, owner=owner, ordinal=int(state.pod_ordinal[pod]))
-    answer = Framework(state, case.profile).explain(row)
-    fitting = (node for node, fits in enumerate(answer.feasible.tolist()) if fits and node not in but)
-    return [state.nodes[node].name for node in sorted(fitting, key=lambda node: -answer.total[node])]
+    evaluation = Framework(state, case.profile).explain(row)
+    fitting = (node for node, fits in enumerate(evaluation.feasible.tolist()) if fits and node not in but)
+    return [state.nodes[node].name for node in sorted(fitting, key=lambda node: -evaluation.total[node])]
 
 
 def with_moved_volumes(cluster: Cluster, state: ClusterState, pod: int, node: Node) -> Cluster:
-    """*cluster*, which starts as *state*, with *pod* and the volumes that pin it on *node*."""
+    """Return *cluster* with *pod*, a row of its initial *state*, and the PVs that pin it moved to *node*."""
     moved = {volume.name: _on(volume, node) for volume in pinning_volumes(state, pod)}
     claims = (
         replace(claim, selected_node=node.name) if claim.volume in moved and claim.selected_node else claim
         for claim in cluster.claims
     )
-    pods = (replace(one, node_name=node.name) if one.key == state.pod_key(pod) else one for one in cluster.pods)
+    pods = (replace(other, node_name=node.name) if other.key == state.pod_key(pod) else other for other in cluster.pods)
     volumes = (moved.get(volume.name, volume) for volume in cluster.volumes)
     return replace(cluster, volumes=tuple(volumes), claims=tuple(claims), pods=tuple(pods))
 
 
 def _on(volume: Volume, node: Node) -> Volume:
-    """*volume* pinned by the same labels as before, with the values of *node*: to its host, or to its zone."""
+    """Pin *volume* to the host or zone of *node*, using the same topology keys as before."""
     terms = volume.node_affinity.terms if volume.node_affinity else ()
-    keys = dict.fromkeys(one.key for term in terms for one in term.expressions if one.key in node.labels)
+    keys = dict.fromkeys(rule.key for term in terms for rule in term.expressions if rule.key in node.labels)
     expressions = tuple(Requirement(key, "In", (node.labels[key],)) for key in keys)
     fields = () if expressions else (Requirement("metadata.name", "In", (node.name,)),)
     labels = {key: node.labels.get(key, value) for key, value in volume.labels.items()}

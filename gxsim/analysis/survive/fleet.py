@@ -1,4 +1,4 @@
-"""Several clusters side by side: what one lost node stops, the room without it, what blocks a drain."""
+"""Compare several clusters by their single points of failure, N-1 headroom and drain blockers."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -68,8 +68,8 @@ CLUSTERS = TableSchema(
     given_by=("gxsim survive",),
 )
 
-OF_ONE_CLUSTER = ("label", "namespace")  # arguments that may be right for the other clusters
-ROOM = {  # the column of headroom's table behind each, and the value for a cluster of one node
+OF_ONE_CLUSTER = ("label", "namespace")  # these may be invalid for one cluster and valid for others
+ROOM = {  # column: (source column in the table of ``headroom``, value for a single-node cluster)
     "room": ("fits", 0),
     "room_limited": ("limited", False),
     "room_limited_by": ("binds", "no node is left"),
@@ -80,21 +80,24 @@ ROOM = {  # the column of headroom's table behind each, and the value for a clus
 
 
 class Member(NamedTuple):
-    """One of the clusters: its *row* of the table, and its *survival* of single nodes, zones and regions.
+    """One cluster's *row* of the table ``clusters``, and its result of ``survive``.
 
-    *failing* counts all that fails after the worst loss of one node, with what fails before it.
+    *failing* counts the objects that are down after the worst node failure, including those that were down before.
     """
 
     row: dict[str, Any]
     survival: Survival
     failing: int
-    without_owners: str = ""  # why the owners that were asked for are not known
+    without_owners: str = ""  # why ``--owner-label`` found nothing in this cluster
     score: Score = Score()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fleet(Answer):
-    """The table ``clusters``: the ``members`` in their order, then those with ``errors``, which are by name."""
+    """The result for several clusters. ``members`` are sorted worst first.
+
+    ``errors`` maps each cluster that could not be analysed to the reason. Its row in ``clusters`` follows the others.
+    """
 
     clusters: Table
     members: tuple[Member, ...]
@@ -109,10 +112,10 @@ def fleet(
     now_unix_s: float,
     most: int = 0,
 ) -> Fleet:
-    """Ask each of the clusters *names* on its own; only one of them is held in memory at a time.
+    """Analyse each named cluster with *load* and *survive*, holding only one in memory at a time.
 
-    One that cannot be read or is refused gets a row with the reason. Of each at most *most* drains are played; 0: as
-    many as ``survive`` plays losses of one node. Raises ScenarioError for an argument that is wrong for any cluster.
+    A cluster that cannot be loaded or analysed gets a row with the error. *most* caps the drains simulated per cluster;
+    0 uses the limit of ``survive``. Raise ScenarioError for an argument that is invalid for every cluster.
     """
     members, errors = list[Member](), dict[str, str]()
     for name in dict.fromkeys(names):
@@ -128,17 +131,19 @@ def fleet(
                 raise
             errors[name] = f"{error.filename}: {error.strerror}".removeprefix(f"{name}: ")
     members.sort(key=_severity, reverse=True)
-    empty = {
-        column.name: () if column.type is tuple else "" if column.type is str else None for column in CLUSTERS.columns
+    empty: dict[str, Any] = {
+        column.name: column.type() if column.type in (str, tuple) else None for column in CLUSTERS.columns
     }
-    rows = [*(member.row for member in members), *(empty | {"cluster": n, "error": why} for n, why in errors.items())]
+    rows = [member.row for member in members]
+    rows += [empty | {"cluster": name, "error": error} for name, error in errors.items()]
     return Fleet(clusters=CLUSTERS.table(rows), members=tuple(members), errors=errors)
 
 
 def _severity(member: Member) -> tuple[Any, ...]:
-    """A majority that is lost now weighs most; then what stays down after the worst loss, then all that fails.
+    """Return a sort key that is larger for clusters in a worse state.
 
-    Among equals count whether a loss stops anything, what fails now, the kind of that loss, unsafe nodes and room.
+    A quorum that is already lost weighs most, then what stays down after the worst node failure, then all that goes
+    down. The remaining terms break ties.
     """
     row, unsafe = member.row, member.survival.unsafe(ONE_NODE)
     return (
@@ -158,19 +163,20 @@ def _severity(member: Member) -> tuple[Any, ...]:
 
 
 def _lasting(member: Member) -> int:
-    """What is down at the end after the worst loss of one node; a Service that selects no pod is a leftover."""
+    """Count what stays down after the worst node failure, ignoring leftover Services that select no pod."""
     survival = member.survival
     if len(survival.nodes) == 1:
         return member.failing
-    by_loss = max(
+    caused = max(
         (sum(outage.is_permanent for outage in damage.outages) for damage in survival.unsafe(ONE_NODE)), default=0
     )
-    return by_loss + sum(why != SELECTS_NO_POD for why in survival.failing_before.columns["why"])
+    return caused + sum(why != SELECTS_NO_POD for why in survival.failing_before.columns["why"])
 
 
 def _member(name: str, case: Case, survive: Callable[..., Survival], *, now_unix_s: float, most: int) -> Member:
+    """Run ``survive``, ``headroom`` and the drain check on one cluster."""
     with step(SIMULATE, name):
-        survival, without_owners = _survival(case, survive)
+        survival, owner_label_error = _survival(case, survive)
         unsafe = survival.unsafe(ONE_NODE)
         owners = {owner for damage in unsafe for owner in survival.owners_of(damage.outages)}
         row = {
@@ -192,12 +198,12 @@ def _member(name: str, case: Case, survive: Callable[..., Survival], *, now_unix
             "score_percent": survival.score.percent,
             "resilient_percent": survival.resilient_percent,
         }
-    failing = len({*survival.failing_before.columns["service"], *_stopped(case, survival)})
-    return Member(row, replace(survival, scoring=None), failing, without_owners, survival.score)
+    down_count = len({*survival.failing_before.columns["service"], *_stopped(case, survival)})
+    return Member(row, replace(survival, scoring=None), down_count, owner_label_error, survival.score)
 
 
 def _survival(case: Case, survive: Callable[..., Survival]) -> tuple[Survival, str]:
-    """The answer of *survive*, and why it is without owners if nothing in this cluster has their label."""
+    """Run *survive*. If no object has the owner label, run it without and also return that error."""
     try:
         return survive(case), ""
     except ScenarioError as error:
@@ -207,7 +213,7 @@ def _survival(case: Case, survive: Callable[..., Survival]) -> tuple[Survival, s
 
 
 def _stopped(case: Case, survival: Survival) -> list[str]:
-    """What the worst loss of one node stops; that of the only node is not played, and stops all."""
+    """List what the worst node failure takes down. In a single-node cluster that is everything."""
     if len(survival.nodes) != 1:
         return [outage.name for damage in survival.unsafe(ONE_NODE)[:1] for outage in damage.outages]
     services = (service.key for service in case.cluster.services if service.selector)
@@ -216,15 +222,17 @@ def _stopped(case: Case, survival: Survival) -> list[str]:
 
 
 def _room(case: Case) -> Mapping[str, Any]:
+    """Compute the cells on N-1 headroom."""
     rows = (row for row in headroom(case).fits.rows() if (row["counting"], row["situation"]) == ("requests", "n-1"))
     row = next(rows, None)
-    return {name: row[column] if row else alone for name, (column, alone) in ROOM.items()}
+    return {name: row[column] if row else default for name, (column, default) in ROOM.items()}
 
 
-def _drains(case: Case, most: int) -> Mapping[str, Any]:
+def _drains(case: Case, limit: int) -> Mapping[str, Any]:
+    """Compute the cells on blocked drains, simulating at most *limit* drains (0 for the default)."""
     start = Start(case)
-    drains = blocked_drains(start, most or BUDGET.limit(start.state))
-    blockers = [blocker for own in drains.blockers.values() for blocker in own]
+    drains = blocked_drains(start, limit or BUDGET.limit(start.state))
+    blockers = [blocker for node_blockers in drains.blockers.values() for blocker in node_blockers]
     return {
         "blocked_nodes": tuple(drains.blockers),
         "drain_blockers": tuple(

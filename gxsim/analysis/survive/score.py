@@ -1,4 +1,8 @@
-"""The score: the share of the standard failures in which a Service keeps answering, for each Service and in total."""
+"""The score: the share of the standard failures in which a Service stays up, per Service and overall.
+
+It is not an availability, because all failures, Services and downtimes weigh the same. It also grows with the size of
+the cluster, so it suits comparing a cluster with its own past.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
@@ -12,7 +16,7 @@ from gxsim.analysis.outage.stopped_services import FailureRuns, Played, Stopped
 from gxsim.model.base.input_limits import TIMES
 from gxsim.model.base.table import Column, Table, TableSchema
 
-MOST_POD_RUNS = 250_000 * TIMES  # pods times the failures that get a run of their own, unless asked for; chosen
+MOST_POD_RUNS = 250_000 * TIMES  # default limit on pods times full runs
 ALL = "all"
 GIVEN_BY = ("gxsim survive",)
 PERCENT = Column("score_percent", float, "Share of the standard failures that a Service survives", "Score")
@@ -51,11 +55,18 @@ SERVICE_SCORES = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Score:
-    """The tables ``total`` and ``services``; they have no rows where ``why_none`` says why there is no score.
+    """The score of a cluster.
 
-    ``not_judged`` are the Services that do not count, as no lasting pod of the cluster answers for them.
-    Ways of users that are ``closed`` do not lower it: it is about calls from within the cluster.
-    ``avoidable`` estimates for each workload how many outages a change of it can avoid.
+    Attributes
+    ----------
+    total, services
+        The tables ``score`` and ``service_scores``. They are empty if ``why_none`` explains why there is no score.
+    not_judged
+        The Services that are left out because they have no long-running pods in the cluster.
+    closed
+        The blocked ingress paths. They do not lower the score, which is about callers inside the cluster.
+    avoidable
+        An estimate, per workload, of the outages that fixing it could avoid.
     """
 
     total: Table = field(default_factory=lambda: SCORE.table(()))
@@ -64,37 +75,38 @@ class Score:
     closed: tuple[Closed, ...] = ()
     why_none: str = ""
     is_too_large: bool = False
-    work: int = 0  # pods times the failures that got a run of their own
+    work: int = 0  # pods times full runs
     avoidable: Mapping[str, int] = field(default_factory=dict, repr=False)
     played: Played | None = field(default=None, repr=False)
 
     @property
     def percent(self) -> float | None:
-        """The mean of the scores of all Services; None: there is none."""
+        """The mean score of all Services, or None if there is no score."""
         return next(iter(self.total.columns[PERCENT.name]), None)
 
     @property
     def outages(self) -> int:
-        """How many pairs of a failure and a Service are outages."""
+        """The number of pairs of a failure and a Service that is down in it."""
         return sum(self.services.columns["outages"])
 
     @property
     def stops(self) -> int:
-        """The same without the Services that fail anyway; failures that stop nothing do not change it."""
+        """The number of outages that the failures cause, leaving out Services that are also down in the baseline."""
         return sum(map(len, self.services.columns["stopped_by"]))
 
     @property
     def failures(self) -> int:
-        """How many standard failures were judged."""
+        """The number of standard failures that were evaluated."""
         return sum(self.total.columns["failures"][:1])
 
 
 def score_of(
     start: Start, namespace: str = "", *, jobs: int = 1, is_limited: bool = False, before: Played | None = None
 ) -> Score:
-    """That of the Services of *namespace* at *start*; none past ``MOST_POD_RUNS`` if the work *is_limited*.
+    """Score the Services of *namespace*, or of the whole cluster.
 
-    What was played *before* a change saves runs, and gives the same score.
+    If *is_limited*, give up beyond ``MAX_POD_RUNS``. The cache from *before* a fix saves runs and does not change the
+    result.
     """
     state = start.state
     if not any(namespace in ("", service.namespace) for service in state.cluster.services):
@@ -111,13 +123,13 @@ def score_of(
         )
     if is_limited and pods * runs.whole_runs > MOST_POD_RUNS:
         return _too_large(runs.whole_runs, pods)
-    closed = () if before else WaysIn(start.case, state).closed.values()
-    own = tuple(one for one in closed if one.service in runs.working)
-    return replace(_scored(runs, runs.stopped()), closed=own)
+    blocked = () if before else WaysIn(start.case, state).closed.values()
+    relevant = tuple(path for path in blocked if path.service in runs.working)
+    return replace(_scored(runs, runs.stopped()), closed=relevant)
 
 
 def score_text(percent: float) -> str:
-    """``87.5%``, rounded down, with the digits that it takes to tell it from 100: ``99.96%``."""
+    """Format *percent* rounded down, as ``87.5%``, with more digits near 100, as in ``99.96%``."""
     digits = 1 + sum(100 - 10.0**-power < percent < 100 for power in range(4))
     return f"{int(round(percent * 10**digits, 6)) / 10**digits:.{digits}f}%"
 
@@ -127,26 +139,28 @@ def _too_large(runs: int, pods: int) -> Score:
     return Score(why_none=why, is_too_large=True)
 
 
-def _scored(runs: FailureRuns, stopped: Sequence[Stopped]) -> Score:
-    fails, doubts = defaultdict[str, list[Failure]](list), defaultdict[str, list[Failure]](list)
-    played = zip(runs.failures, stopped, strict=True)
-    for failure, one in sorted(played, key=lambda pair: (KINDS.index(pair[0].kind), pair[0].name)):
-        for name in one.fail:
-            fails[name].append(failure)
-        for name in one.may_fail | (runs.anyway.may_fail - one.fail):
-            doubts[name].append(failure)
+def _scored(runs: FailureRuns, impacts: Sequence[Stopped]) -> Score:
+    """Build the Score from the *impacts*, one for each of ``runs.failures``."""
+    down_in, at_risk_in = defaultdict[str, list[Failure]](list), defaultdict[str, list[Failure]](list)
+    results = zip(runs.failures, impacts, strict=True)
+    for failure, impact in sorted(results, key=lambda pair: (KINDS.index(pair[0].kind), pair[0].name)):
+        for name in impact.fail:
+            down_in[name].append(failure)
+        for name in impact.may_fail | (runs.anyway.may_fail - impact.fail):
+            at_risk_in[name].append(failure)
 
     def count(failures: Sequence[Failure], kind: str) -> int:
         return len(failures) if kind == ALL else sum(failure.kind == kind for failure in failures)
 
-    def figures(services: Collection[str], kind: str) -> dict[str, float]:
-        each = count(runs.failures, kind)
-        outages = sum(count(fails[name], kind) if name in runs.working else each for name in services)
-        pairs, doubtful = each * len(services), sum(count(doubts[name], kind) for name in services)
+    def score_cells(services: Collection[str], kind: str) -> dict[str, float]:
+        """Compute the outage count and both scores of *services* for one *kind* of failure."""
+        failure_count = count(runs.failures, kind)
+        outages = sum(count(down_in[name], kind) if name in runs.working else failure_count for name in services)
+        pairs, at_risk = failure_count * len(services), sum(count(at_risk_in[name], kind) for name in services)
         return {
             OUTAGES.name: outages,
             PERCENT.name: 100 * (pairs - outages) / pairs,
-            AT_WORST.name: 100 * (pairs - outages - doubtful) / pairs,
+            AT_WORST.name: 100 * (pairs - outages - at_risk) / pairs,
         }
 
     total = (
@@ -154,43 +168,48 @@ def _scored(runs: FailureRuns, stopped: Sequence[Stopped]) -> Score:
             "failure_kind": str(kind),
             "failures": failures,
             "services": len(runs.services),
-            **figures(runs.services, kind),
+            **score_cells(runs.services, kind),
         }
         for kind in (ALL, *KINDS)
         if (failures := count(runs.failures, kind))
     )
-    own = {name: figures([name], ALL) for name in runs.services}
+    by_service = {name: score_cells([name], ALL) for name in runs.services}
     services = (
         {
             "service": name,
-            **own[name],
+            **by_service[name],
             "fails_anyway": name not in runs.working,
-            "stopped_by": tuple(failure.title for failure in fails[name]),
-            "may_be_stopped_by": tuple(failure.title for failure in doubts[name]),
+            "stopped_by": tuple(failure.title for failure in down_in[name]),
+            "may_be_stopped_by": tuple(failure.title for failure in at_risk_in[name]),
         }
-        for name in sorted(own, key=lambda name: (own[name][PERCENT.name], own[name][AT_WORST.name], name))
+        for name in sorted(
+            by_service, key=lambda name: (by_service[name][PERCENT.name], by_service[name][AT_WORST.name], name)
+        )
     )
     return Score(
         total=SCORE.table(total),
         services=SERVICE_SCORES.table(services),
         not_judged=tuple(sorted(runs.not_judged)),
         work=int(runs.start.state.pod_active.sum()) * runs.whole_runs,
-        played=runs.played(stopped),
-        avoidable=_avoidable(runs, stopped),
+        played=runs.played(impacts),
+        avoidable=_avoidable(runs, impacts),
     )
 
 
-def _avoidable(runs: FailureRuns, stopped: Sequence[Stopped]) -> dict[str, int]:
-    """For each workload the outages of what fails without it, in the other failures that hit one of its pods."""
+def _avoidable(runs: FailureRuns, impacts: Sequence[Stopped]) -> dict[str, int]:
+    """Estimate, per workload, the outages that making it redundant could avoid.
+
+    These are the outages of its dependents in the node, zone and crash-loop failures that hit one of its pods.
+    """
     by_pod, by_node = defaultdict[int, set[int]](set), defaultdict[int, set[int]](set)
-    for place, failure in enumerate(runs.failures):
+    for index, failure in enumerate(runs.failures):
         for node in failure.nodes:
-            by_node[node].add(place)
+            by_node[node].add(index)
         for pod in failure.pods if failure.kind != FailureKind.ALL_PODS else ():
-            by_pod[pod].add(place)
-    nodes, found = runs.start.settled.pod_node, dict[str, int]()
-    for failure, without in zip(runs.failures, stopped, strict=True):
+            by_pod[pod].add(index)
+    nodes, avoidable = runs.start.settled.pod_node, dict[str, int]()
+    for failure, dependents in zip(runs.failures, impacts, strict=True):
         if failure.kind == FailureKind.ALL_PODS:
-            places = {place for pod in failure.pods for place in by_pod[pod] | by_node[int(nodes[pod])]}
-            found[failure.name] = sum(len(stopped[place].fail & without.fail) for place in places)
-    return found
+            indices = {index for pod in failure.pods for index in by_pod[pod] | by_node[int(nodes[pod])]}
+            avoidable[failure.name] = sum(len(impacts[index].fail & dependents.fail) for index in indices)
+    return avoidable

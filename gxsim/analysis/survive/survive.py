@@ -35,8 +35,7 @@ from gxsim.analysis.placement.restarts import judge_restarts
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.analysis.survive.score import Score
-from gxsim.analysis.survive.score_gains import ScoreGains
-from gxsim.analysis.survive.scoring import Scoring
+from gxsim.analysis.survive.score_gains import ScoreGains, Scoring
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import lacking_ports, workloads_without_service
@@ -59,7 +58,7 @@ from gxsim.util.kernels.intervals import at
 from gxsim.util.units import counted
 
 HORIZON_S = 3600.0
-WARM_UP_S = 60.0  # pods that are starting get so long before a Service counts as down
+WARM_UP_S = 60.0  # time for starting pods to become ready before a Service counts as down
 BUDGET = Budget(pod_runs=1_000_000, minimum=MAX_EXHAUSTIVE)  # for each size of failure
 SELECTS_NO_POD = str(Reason(ReasonCode.SELECTS_NO_POD))
 OWNER = Column("owner", str, "Value of the label given by --owner-label, if any", "Owner")
@@ -158,38 +157,38 @@ class Survival(Answer):
     failing_before: Table = field(default_factory=lambda: FAILING_BEFORE.table(()))
     down_before: Mapping[str, str] = field(default_factory=dict)
     anyway: tuple[str, ...] = ()
-    never_replaced: Mapping[str, str] = field(default_factory=dict)  # what stops new pods, by workload
+    never_replaced: Mapping[str, str] = field(default_factory=dict)  # what blocks new pods, by workload
     not_restartable: Table = field(default_factory=lambda: NOT_RESTARTABLE.table(()))
     namespace: str = ""
     damages: tuple[Damage, ...] = field(default=(), repr=False)
     nodes: tuple[str, ...] = field(default=(), repr=False)
-    domains: tuple[str, ...] = ()  # the failure domains of the Model, which are not lost
+    domains: tuple[str, ...] = ()  # the Model's failure domains, which are not simulated
     services: Mapping[str, bool] = field(default_factory=dict, repr=False)
     has_services: bool = True
     has_unselected: bool = False  # whether there are workloads that no Service selects
-    region_label: str = ""  # where another one than that of the Model or of Kubernetes was asked for
+    region_label: str = ""  # set only if it overrides the default label
     owner_label: str = ""
     owners: Mapping[tuple[str, str], Joined] = field(default_factory=dict, repr=False)
-    scoring: Scoring | None = field(default=None, repr=False, compare=False)  # None: no score is wanted
+    scoring: Scoring | None = field(default=None, repr=False, compare=False)  # None if the score is turned off
 
     @property
     def score(self) -> Score:
-        """The share of the standard failures in which a Service keeps answering; played when it is first read."""
+        """The score against the standard failures. It is simulated on first access."""
         return self.scoring.score if self.scoring else Score()
 
     @property
     def gains(self) -> ScoreGains:
-        """The changes that raise the score most; played when they are first read."""
+        """The fixes that raise the score most. They are simulated on first access."""
         return self.scoring.gains if self.scoring else ScoreGains()
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        """Every table by its name; the last are those of the score."""
-        own = by_name(self.matrix, self.failing, self.failing_before, self.not_restartable)
-        return ChainMap(cast("dict[str, Table]", self.scoring), own) if self.scoring else own
+        """The tables by name, ending with those of the score."""
+        tables = by_name(self.matrix, self.failing, self.failing_before, self.not_restartable)
+        return ChainMap(cast("dict[str, Table]", self.scoring), tables) if self.scoring else tables
 
     def unsafe(self, kind: str = ONE_NODE) -> list[Damage]:
-        """The losses of a *kind* that stop a Service, a workload, a quorum or the control plane, worst first."""
+        """Return the failures of one *kind* that cause an outage, worst first."""
         return worst_first(damage for damage in self.damages if damage.kind == kind and damage.outages)
 
     def count(self, kind: str, *methods: Method) -> int:
@@ -224,18 +223,18 @@ class Survival(Answer):
 
     @property
     def is_safe(self) -> bool:
-        """Whether pods run, nothing fails before a loss, and any one node can be lost without an outage."""
+        """True if pods run, nothing is down already, and no single node failure causes an outage."""
         fails_before = len(self.failing_before) or self.down_before
         return not (self.runs_nothing or fails_before or len(self.nodes) == 1 or self.unsafe())
 
     @property
     def runs_nothing(self) -> bool:
-        """Whether no pod has a node before anything is lost."""
+        """True if no pod is scheduled even without a failure."""
         return self.beginning is not None and self.beginning.pods == len(self.beginning.pending)
 
     @property
     def survived(self) -> int:
-        """Count the simulated failures after which every Service and quorum recovers and no pod is missing."""
+        """The number of simulated failures after which every Service and quorum recovers and no pod is missing."""
         simulated = (row for row in self.matrix.rows() if row["method"] == Method.SIMULATED)
         return sum(not (row["quorum_lost"] or row["services_lost"] or row["pods_short"]) for row in simulated)
 
@@ -265,32 +264,37 @@ def survive(
 
     Parameters
     ----------
-    case
-        Input files of any kind, or a loaded case. Its own faults are ignored.
-    sizes
+    case : Case, str, Path or sequence of paths
+        The cluster. The faults of its Scenario are ignored.
+    sizes : int or sequence of int, default (1, 2)
         How many nodes fail at once.
-    label
-        The node label that defines regions; by default that of the Model or of Kubernetes.
-    zones
-        Also fail each zone. By default, unless *sizes* is 1.
-    horizon_s, duration_s
+    label : str, optional
+        The node label that defines regions. By default it is that of the Model or of Kubernetes.
+    zones : bool, optional
+        Also fail each zone. This is the default unless *sizes* is 1.
+    horizon_s, duration_s : float or str, optional
         When each run ends, and how long the nodes are down (None: until repair). Seconds, or text such as ``6h``.
-    most
+    most : int, optional
         Simulate this many failures of each size, the riskiest first. 0 chooses by risk and cluster size.
-    jobs
-        Worker processes. With 0, workers start only if they save time.
-    owner_label
-        The label that names the owner of an object.
-    namespace
+    jobs : int, optional
+        The number of worker processes. With 0, workers start only if they save time.
+    owner_label : str, optional
+        The label that names the owner of an object, such as ``team``.
+    namespace : str, optional
         Count only the objects of this namespace and cluster-wide ones, such as the control plane.
-    score, advise
-        Compute the score, and the fixes that raise it. By default, unless the cluster is too large.
-    changes
+    score, advise : bool, optional
+        Compute the score, and the fixes that raise it. Both are on unless the cluster is too large.
+    changes : str or sequence of str, optional
         Fixes to apply first, as in ``lose``.
-    progress
+    progress : callable, optional
         Called with the number of finished and of planned simulations.
-    after_singles
+    after_singles : callable, optional
         Called with the result for single nodes, if further simulations follow.
+
+    Returns
+    -------
+    Survival
+        Its table ``survival`` has one row per failure.
 
     Raises
     ------
@@ -299,12 +303,12 @@ def survive(
 
     Examples
     --------
-    >>> result = gxsim.survive("cluster.json", sizes=1)  # doctest: +SKIP
-    >>> [damage.lost for damage in result.unsafe()]  # doctest: +SKIP
-    ['worker-2', 'worker-1']
+    >>> result = gxsim.survive("shop.yaml", sizes=1)
+    >>> [damage.nodes for damage in result.unsafe()]
+    [('worker-2',), ('worker-1',)]
     """
     until_s = seconds("horizon_s", horizon_s)
-    lasting_s = None if duration_s is None else seconds("duration_s", duration_s)
+    failure_s = None if duration_s is None else seconds("duration_s", duration_s)
     case, sizes = case_of(case), sorted(items_of(sizes))
     if advise and score is False:
         raise ScenarioError(Argument("advise"), "fixes are ranked by the score, which is turned off")
@@ -316,7 +320,7 @@ def survive(
         raise ScenarioError("survive", "the input has no node; add some, for example ", EXAMPLE)
     check_namespace(case, namespace)
     sweep = FailureSweep(
-        start, duration_s=lasting_s, horizon_s=until_s, warm_up_s=min(WARM_UP_S, until_s / 2), jobs=jobs
+        start, duration_s=failure_s, horizon_s=until_s, warm_up_s=min(WARM_UP_S, until_s / 2), jobs=jobs
     )
     domains, warnings = list_domains(start, label, with_zones=sizes != [1] if zones is None else zones)
     if len(state.nodes) == 1:
@@ -350,7 +354,7 @@ def survive(
 def _describe_baseline(sweep: FailureSweep, namespace: str, owner_label: str) -> Survival:
     """Return a result without failures that describes the cluster and what is down in it already."""
     case, state, baseline = sweep.start.case, sweep.start.state, sweep.baseline
-    started, restarts = beginning(case, state), judge_restarts(case, state)
+    summary, restarts = beginning(case, state), judge_restarts(case, state)
     owners = owners_by_label(case, state, baseline.graph, owner_label)
     outages = sweep.find_outages(baseline, include_preexisting=True)
     outages = [outage for outage in outages if concerns(namespace, outage.vertex.kind, outage.name, case.model)]
@@ -361,10 +365,10 @@ def _describe_baseline(sweep: FailureSweep, namespace: str, owner_label: str) ->
         matrix=SURVIVAL.table(()),
         asked={},
         possible={},
-        beginning=started,
+        beginning=summary,
         failing_before=FAILING_BEFORE.table(
             {"service": name, "why": why, "owner": owners.get((SERVICE, name), "")}
-            for name, why in _explain_down_services(state, baseline, started, down)
+            for name, why in _explain_down_services(state, baseline, summary, down)
         ),
         down_before=dict(_explain_down_quorums(baseline, down)),
         anyway=tuple(dict.fromkeys(outage.name for outage in outages if outage.intervals[-1].from_s > sweep.begin_s)),
@@ -384,6 +388,7 @@ def _describe_baseline(sweep: FailureSweep, namespace: str, owner_label: str) ->
 
 
 def _explain_down_quorums(baseline: Health, down: Sequence[Outage]) -> Iterator[tuple[str, str]]:
+    """Yield the name and cause of each quorum or control plane among the outages in *down*."""
     for outage in down:
         if outage.kind == OutageKind.QUORUM:
             votes = baseline.own.votes(outage.vertex)
@@ -394,11 +399,11 @@ def _explain_down_quorums(baseline: Health, down: Sequence[Outage]) -> Iterator[
 
 
 def _explain_down_services(
-    state: ClusterState, baseline: Health, started: Beginning, down: Sequence[Outage]
+    state: ClusterState, baseline: Health, summary: Beginning, down: Sequence[Outage]
 ) -> Iterator[tuple[str, str]]:
     """Yield the name and cause of each Service in *down*, those without endpoints first."""
     graph = baseline.graph
-    pending, rejected = set(started.pending.columns["workload"]), set(started.refused.columns["workload"])
+    pending, rejected = set(summary.pending.columns["workload"]), set(summary.refused.columns["workload"])
     denials = {dependency.source.key: dependency.why for dependency in refused_at_start(graph) if dependency.fails}
     denied, services = set(failing_by_policies(graph)), {service.key: service for service in state.cluster.services}
     outages = (outage for outage in down if outage.kind == OutageKind.SERVICE)
@@ -409,8 +414,8 @@ def _explain_down_services(
         elif outage.vertex in denied and not outage.is_direct:
             yield name, "it depends on a Service that a NetworkPolicy breaks"
         elif not outage.is_direct:
-            needed = (vertex for vertex in graph.below(outage.vertex) if vertex.kind == SERVICE)
-            lacks_service = any(baseline.own(vertex).at(outage.start_s) == FAILS for vertex in needed)
+            dependencies = (vertex for vertex in graph.below(outage.vertex) if vertex.kind == SERVICE)
+            lacks_service = any(baseline.own(vertex).at(outage.start_s) == FAILS for vertex in dependencies)
             yield name, "it depends on a Service that is down" if lacks_service else "a dependency is down"
         elif workloads & pending:
             yield name, "its pods are Pending"
@@ -441,16 +446,16 @@ def _with_damages(
         for row in damage.causes
     ]
     assert survival.beginning is not None
-    started = survival.beginning.with_needs(sweep.baseline.graph, has_outage=bool(causes))
+    summary = survival.beginning.with_needs(sweep.baseline.graph, has_outage=bool(causes))
     failed_nodes = {node for failure in failures for node in failure.nodes}
-    started = started.with_external_controllers(sweep.start.state, workloads_on_nodes(sweep.start.state, failed_nodes))
+    summary = summary.with_external_controllers(sweep.start.state, workloads_on_nodes(sweep.start.state, failed_nodes))
     return replace(
         survival,
         matrix=SURVIVAL.table(_build_row(survival, damage, ranks[damage.failure]) for damage in damages),
         failing=FAILING_BY_LOSS.table(causes),
         damages=tuple(damages),
         beginning=with_missing_kinds(
-            replace(started, one_run=OneRun(sweep.start.seed, "lose NODE") if causes else None),
+            replace(summary, one_run=OneRun(sweep.start.seed, "lose NODE") if causes else None),
             sweep.start.state,
             preempts=any(damage.has_preemption for damage in damages),
             interrupts=True,
@@ -459,6 +464,7 @@ def _with_damages(
 
 
 def _build_row(survival: Survival, damage: Damage, rank: int) -> dict[str, Any]:
+    """Build the row of the table ``survival``. A screened failure leaves most cells empty."""
     if damage.method == Method.SIMULATED:
         metrics = {**damage.metrics, "pods_short": damage.pods_short}
     else:
