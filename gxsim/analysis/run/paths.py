@@ -1,4 +1,4 @@
-"""Requests with advice: the function behind ``gxsim paths``."""
+"""``gxsim paths``: simulate user requests during a Scenario, and advise on the outages that make them fail."""
 
 from collections import ChainMap
 from collections.abc import Callable, Sequence
@@ -28,24 +28,50 @@ def paths(
     advise: bool | None = None,
     namespace: str = "",
 ) -> PathsAnswer:
-    """Every request of *case* followed to its end: success, latency by region and phase, bottlenecks, advice.
+    """Simulate user requests during a Scenario, and report which fail, their latency and the bottlenecks.
 
-    *rate* gives the requests a second: ``200`` in all, ``{"shop/web": 100}`` or ``"shop/web=100"`` those that users
-    send to one Service, or a list of both kinds; populations of the Model are scaled to it. What the Model lacks comes
-    from the dependency graph or is assumed, as the notes say; ``case.model`` of the answer is what was played.
+    No Model is required. Missing paths, rates and service times are derived or assumed, and listed in the notes.
 
-    *delays* between nodes are by ``distance``, by ``links`` or ``both``, which adds a table that compares them; as the
-    model says where it is empty. *load_sweep* adds the latency under a load that grows up to saturation. Further *runs*
-    have the following seeds, and give the table ``ranges``. *progress* is called with the part that is done, 0 to 1.
+    Parameters
+    ----------
+    case : Case, str, Path or sequence of paths
+        The cluster, optionally with a Scenario and a Model.
+    rate : float, str, mapping or sequence, optional
+        Requests per second: ``200`` in total, ``"shop/web=100"`` or ``{"shop/web": 100}`` for one Service, or a list
+        of both kinds. The Model's populations are scaled to match.
+    delays : {"distance", "links", "both"}, optional
+        The source of the delays between nodes; ``both`` adds a table that compares them. By default the Model decides.
+    load_sweep : bool, default False
+        Also measure latency as the load grows to saturation.
+    seed, runs : int, optional
+        The random seed, and the number of runs. More than one run adds the table ``ranges``.
+    progress : callable, optional
+        Called with the fraction that is done.
+    changes, advise
+        As for ``run``. Advice covers only the outages that make requests fail.
+    namespace : str, optional
+        Report only the paths with a step in this namespace.
 
-    *changes* and *advise* are those of ``run``, and so are the tables ``advice`` and ``recovery_actions``, for the
-    outages that let requests fail. With *namespace* the answer is about the paths with a step in it. Raises
-    ScenarioError.
+    Returns
+    -------
+    PathsAnswer
+        Its ``case.model`` is the completed Model that was simulated.
+
+    Raises
+    ------
+    ScenarioError
+        If the input or *rate* is invalid.
+
+    Examples
+    --------
+    >>> result = gxsim.paths(["shop.yaml", "model.yaml"], rate=0.1)
+    >>> len(result.tables["request_failures"])
+    0
     """
     case = load(case).with_seed(seed)
-    made = parse_fixes(changes, case.cluster, namespace)
-    answer = follow(
-        apply_fixes(case, made),
+    fixes = parse_fixes(changes, case.cluster, namespace)
+    result = follow(
+        apply_fixes(case, fixes),
         rate=rate,
         delays=delays,
         load_sweep=load_sweep,
@@ -53,22 +79,23 @@ def paths(
         progress=progress,
         namespace=namespace,
     )
-    is_failing = len(answer.tables["request_failures"]) > 0
+    is_failing = len(result.tables["request_failures"]) > 0
     advice = scenario_advice(
-        with_requests(case, rate) if made else answer.case, made, answer.health, advise=is_failing and advise
+        with_requests(case, rate) if fixes else result.case, fixes, result.health, advise=is_failing and advise
     )
-    advice = replace(advice, left_out=_without_harm(answer))
-    return replace(answer, tables=ChainMap(advice, answer.tables))  # type: ignore[arg-type]  # only read
+    advice = replace(advice, left_out=_without_harm(result))
+    return replace(result, tables=ChainMap(advice, result.tables))  # type: ignore[arg-type]  # never written to
 
 
-def _without_harm(answer: PathsAnswer) -> set[str]:
-    """The Services and workloads that let no request of *answer* fail, and the groups of other namespaces."""
-    failures, cluster = answer.tables["request_failures"].columns, answer.case.cluster
+def _without_harm(result: PathsAnswer) -> set[str]:
+    """Return the names that need no advice: objects that make no request fail, and groups out of scope."""
+    failures, cluster = result.tables["request_failures"].columns, result.case.cluster
     harmful = {step for step, cause in zip(failures["step"], failures["cause"], strict=True) if cause != "denied"}
     if "no_lookup" in failures["cause"]:
-        harmful |= {need.target.key for need in answer.health.graph.needs(DNS)}
-    for row in answer.tables["health"].typed_rows():
+        harmful |= {dependency.target.key for dependency in result.health.graph.needs(DNS)}
+    for row in result.tables["health"].typed_rows():
         if row["kind"] == PATH and row["object"] in failures["path"]:
             harmful |= {f"{name.partition('/')[0]}/{name.rpartition('/')[2]}" for name in row["chain"].items}
-    groups = {group.name for group in answer.case.model.consensus_groups if not answer.scope.has(group.name, GROUP)}
-    return groups | ({one.key for one in cluster.services} | {one.key for one in cluster.workloads}) - harmful
+    groups = {group.name for group in result.case.model.consensus_groups if not result.scope.has(group.name, GROUP)}
+    names = {service.key for service in cluster.services} | {workload.key for workload in cluster.workloads}
+    return groups | (names - harmful)

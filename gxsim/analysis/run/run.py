@@ -1,4 +1,4 @@
-"""A scenario with advice: the function behind ``gxsim run``."""
+"""``gxsim run``: simulate a Scenario and advise on its outages."""
 
 from collections import ChainMap
 from collections.abc import Callable, Sequence
@@ -25,28 +25,55 @@ def run(
     advise: bool | None = None,
     namespace: str = "",
 ) -> Result:
-    """``simulate`` with the tables ``advice`` and ``recovery_actions``, which are worked out when they are read.
+    """Simulate a Scenario, check its expectations, and suggest fixes for its outages.
 
-    *changes* are made first, such as ``spread=shop/cart``. *advise* True tries changes for all outages, False for none,
-    None for as many as take a few seconds; with *namespace* only for its objects, on which alone expectations are
-    judged then. Raises ScenarioError.
+    This is ``simulate`` plus the tables ``advice`` and ``recovery_actions``, which are computed on first access.
+
+    Parameters
+    ----------
+    case : Case, str, Path or sequence of paths
+        The Scenario with its cluster, or the name of a bundled scenario. Without a Scenario, nothing fails.
+    seed, runs, progress
+        As for ``simulate``.
+    changes : str or sequence of str, optional
+        Fixes to apply first, as for ``--with``: for example ``spread=shop/cart``.
+    advise : bool, optional
+        True searches fixes for all outages, and False for none. By default the search stops after a few seconds.
+    namespace : str, optional
+        Limit advice and expectations to this namespace.
+
+    Returns
+    -------
+    Result
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid. An outage or a failed expectation raises nothing.
+
+    Examples
+    --------
+    >>> result = gxsim.run("shop.yaml", changes="replica=shop/cart")
+    >>> {row["service"]: row["answering_at_start"] for row in result.tables["services"].rows()}["shop/cart"]
+    2
     """
     case = load(case).with_seed(seed)
-    made = parse_fixes(changes, case.cluster, namespace)
-    result = simulate(apply_fixes(case, made), runs=runs, progress=progress, namespace=namespace)
+    fixes = parse_fixes(changes, case.cluster, namespace)
+    result = simulate(apply_fixes(case, fixes), runs=runs, progress=progress, namespace=namespace)
     health = Health(result.timeline, case.model, result.services)
-    advice = scenario_advice(case, made, health, advise=advise, namespace=namespace)
-    return replace(result, advice=advice, tables=ChainMap(advice, result.tables))  # type: ignore[arg-type]  # only read
+    advice = scenario_advice(case, fixes, health, advise=advise, namespace=namespace)
+    # ChainMap expects mutable mappings, but this one is only read.
+    return replace(result, advice=advice, tables=ChainMap(advice, result.tables))  # type: ignore[arg-type]
 
 
 def scenario_advice(
-    case: Case, made: Sequence[Fix], health: Health, *, advise: bool | None, namespace: str = ""
+    case: Case, fixes: Sequence[Fix], health: Health, *, advise: bool | None, namespace: str = ""
 ) -> AdviceTables:
-    """The advice for the scenario of *case*, which gave *health* with the changes *made*."""
+    """Set up lazy advice for the Scenario of *case*, whose run with *fixes* applied produced *health*."""
     scenario = case.scenario
     return AdviceTables(
         case=case,
-        made=made,
+        made=fixes,
         loss=Loss(faults=scenario.faults, horizon_s=scenario.horizon_s),
         health=health,
         from_s=min((event.time_s for event in health.timeline.fault_events), default=0.0),

@@ -1,4 +1,4 @@
-"""What a first Model and Scenario of a cluster are about: a node worth losing, its Services, workloads and volumes."""
+"""Choose the node, Services and workloads that the starter files of ``gxsim init`` refer to."""
 
 from collections import Counter, defaultdict
 from dataclasses import dataclass
@@ -12,10 +12,10 @@ from gxsim.util.units import counted, listed
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Subjects:
-    """A ``node`` to lose, with the ``reason`` as a sentence, and names as ``namespace/name``.
+    """The ``node`` to fail, with the ``reason`` as a sentence, and object names as ``namespace/name``.
 
-    ``services`` have a ready endpoint at the start, first those that depend most on the node. ``workloads`` have pods,
-    and ``stores`` are those of them with a persistent volume.
+    ``services`` have a ready endpoint, and those that depend most on the node come first. ``workloads`` have pods, and
+    ``stores`` are those with a PVC.
     """
 
     node: Node
@@ -26,28 +26,30 @@ class Subjects:
 
 
 def subjects_of(state: ClusterState) -> Subjects:
-    """The Subjects of *state*, which has a node.
+    """Choose the targets for a cluster with at least one node, without simulating anything.
 
-    That is the Ready one with all endpoints of the most Services, then with the most pods that have volumes, then
-    with the most pods. No loss is played.
+    The node is the Ready one that holds all endpoints of the most Services. Ties go to the most pods with PVCs, then to
+    the most pods.
     """
     pods = np.flatnonzero(state.pod_active).tolist()
     nodes_by_service = _nodes_by_service(state)
-    alone = defaultdict[int, list[str]](list)
+    sole_host_of = defaultdict[int, list[str]](list)
     for service, nodes in nodes_by_service.items():
         if len(nodes) == 1:
-            alone[min(nodes)].append(service)
+            sole_host_of[min(nodes)].append(service)
     counts = Counter(int(state.pod_node[pod]) for pod in pods)
-    storing = [pod for pod in pods if state.templates[state.pod_template[pod]].lasting_claims]
-    volumes = Counter(int(state.pod_node[pod]) for pod in storing)
+    stateful = [pod for pod in pods if state.templates[state.pod_template[pod]].lasting_claims]
+    volumes = Counter(int(state.pod_node[pod]) for pod in stateful)
     row = min(
         (state.node_index[name] for name in sorted(state.node_index)),
-        key=lambda row: (not state.nodes[row].ready, -len(alone[row]), -volumes[row], -counts[row]),
+        key=lambda row: (not state.nodes[row].ready, -len(sole_host_of[row]), -volumes[row], -counts[row]),
     )
     node = state.nodes[row]
-    reason = f"all ready endpoints of {listed(alone[row], 3)}" if alone[row] else counted(counts[row], "pod")
+    reason = (
+        f"all ready endpoints of {listed(sole_host_of[row], 3)}" if sole_host_of[row] else counted(counts[row], "pod")
+    )
     workloads = {pod: workload_of(state, pod) for pod in pods}
-    stores = {workloads[pod] for pod in storing}
+    stores = {workloads[pod] for pod in stateful}
     services = sorted(nodes_by_service, key=lambda key: (row not in nodes_by_service[key], len(nodes_by_service[key])))
     return Subjects(
         node=node,
@@ -59,7 +61,7 @@ def subjects_of(state: ClusterState) -> Subjects:
 
 
 def _nodes_by_service(state: ClusterState) -> dict[str, set[int]]:
-    """The rows of the nodes with ready endpoints of each Service that selects some, in the order of the names."""
+    """Map each Service with a serving pod to the rows of its nodes, sorted by Service key."""
     nodes_by_template = defaultdict[int, set[int]](set)
     for pod in np.flatnonzero(state.pod_serving & (state.pod_node != PENDING)).tolist():
         nodes_by_template[int(state.pod_template[pod])].add(int(state.pod_node[pod]))

@@ -1,1 +1,6 @@
-"""Simulate a Scenario and collect its tables and verdicts. Start with ``simulate``."""
+"""Simulate a Scenario and collect its tables and verdicts.
+
+Start with ``simulate``. It runs the cluster, replays consensus groups, requests and ledgers over the Timeline in
+``data_plane``, and checks the Scenario's ``expectations``. ``paths``, ``quorum`` and ``ledger`` each focus on one of
+these layers.
+"""

@@ -1,36 +1,39 @@
-"""The least and the most that a time until an alert can be, whichever failure each alert is due to."""
+"""Bound the time until an alert when it is uncertain which failure caused it.
+
+Failures are identified by their start time. All bounds are (lower, upper) pairs in seconds.
+"""
 
 import math
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
-Row = Mapping[str, Any]  # of the table alerts
+Row = Mapping[str, Any]  # a row of the table ``alerts``
 
 
 def causes_s(alert: Row) -> tuple[float, ...]:
-    """The beginnings of the failures that *alert* may be due to."""
+    """Return the start times of all failures that may have caused *alert*."""
     return alert["from_s"], *alert["other_causes_from_s"]
 
 
 def soonest_bounds_s(alerts: Iterable[Row], column: str) -> tuple[float, float]:
-    """The bounds of the least time in *column*."""
+    """Bound the shortest delay in *column* among *alerts*."""
     delays_s = [_delays_s(alert, column).values() for alert in alerts]
     return min(map(min, delays_s), default=math.inf), min(map(max, delays_s), default=math.inf)
 
 
 def longest_bounds_s(alerts: Sequence[Row], column: str) -> tuple[float, float]:
-    """The bounds of the longest time from a failure until the first of its *alerts* has a value in *column*."""
-    least_s, certain_s = defaultdict[float, float](lambda: math.inf), defaultdict[float, float](lambda: math.inf)
-    most_s = defaultdict[float, float](float)
+    """Bound the longest time from any failure until the first of its *alerts* has a value in *column*."""
+    min_s, certain_s = defaultdict[float, float](lambda: math.inf), defaultdict[float, float](lambda: math.inf)
+    max_s = defaultdict[float, float](float)
     for alert in alerts:
         for from_s, delay_s in _delays_s(alert, column).items():
-            least_s[from_s], most_s[from_s] = min(least_s[from_s], delay_s), max(most_s[from_s], delay_s)
+            min_s[from_s], max_s[from_s] = min(min_s[from_s], delay_s), max(max_s[from_s], delay_s)
             if not alert["other_causes"]:
                 certain_s[from_s] = min(certain_s[from_s], delay_s)
     return (
-        max((min(least_s[from_s] for from_s in causes_s(alert)) for alert in alerts), default=math.inf),
-        max((min(certain_s[from_s], delay_s) for from_s, delay_s in most_s.items()), default=math.inf),
+        max((min(min_s[from_s] for from_s in causes_s(alert)) for alert in alerts), default=math.inf),
+        max((min(certain_s[from_s], delay_s) for from_s, delay_s in max_s.items()), default=math.inf),
     )
 
 
@@ -41,9 +44,9 @@ def with_misses(
     needed_s: Collection[float],
     may_need_s: Iterable[float] = (),
 ) -> tuple[float, float]:
-    """*bounds_s* if the time is infinite where a failure needs one of the *alerts* and has none.
+    """Widen *bounds_s* to infinity where a failure that needs an alert may have none.
 
-    Failures go by their beginning.
+    *needed_s* are the failures that certainly need one, and *may_need_s* those that might.
     """
     possible_s = {from_s for alert in alerts for from_s in causes_s(alert)}
     certain_s = {alert["from_s"] for alert in alerts if not alert["other_causes"]}
@@ -54,6 +57,6 @@ def with_misses(
 
 
 def _delays_s(alert: Row, column: str) -> dict[float, float]:
-    """The time in *column* by the beginning of each failure that *alert* may be due to."""
+    """Map the start of each possible cause of *alert* to the delay in *column* measured from it."""
     after_s = math.inf if alert[column] is None else alert[column]
     return {from_s: after_s + (alert["from_s"] - from_s) for from_s in causes_s(alert)}

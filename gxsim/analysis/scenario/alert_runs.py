@@ -1,4 +1,8 @@
-"""Runs of one start under its monitoring, each held against the same time without faults."""
+"""Simulate monitoring during failures, and compare its alerts with those of the baseline.
+
+The last fault before an alert is often not its cause. A Scenario with several faults is therefore replayed without the
+later ones.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -24,13 +28,13 @@ from gxsim.util.units import listed
 
 NO_RULES = "it has no alerting rule; add a rule file or PrometheusRule objects with -f"
 MOST_CAUSES = 3
-MOST_REPLAYS = 20  # of a Scenario with fewer faults, to find the cause of an alert
+MOST_REPLAYS = 20  # runs with fewer faults, to find the cause of an alert
 
 
 class AbsentPrometheus(NamedTuple):
-    """The Prometheus *name* has alerting rules and never runs; *pending* are its pods without a node, by their keys.
+    """A Prometheus that has alerting rules but never runs.
 
-    It *is_last* if no other one runs either.
+    *pending* holds the keys of its Pending pods. *is_last* means that no other Prometheus runs either.
     """
 
     name: str
@@ -39,9 +43,9 @@ class AbsentPrometheus(NamedTuple):
 
 
 class AlertRuns:
-    """The monitoring of *start* in runs up to *horizon_s*, under another *version* of Prometheus if one is given.
+    """Run failures from *start* up to *horizon_s* and evaluate the cluster's alerting rules.
 
-    Raises ScenarioError where it has no alerting rule.
+    *version* overrides the major version of Prometheus. Raise ScenarioError if the input has no alerting rules.
     """
 
     def __init__(self, start: Start, horizon_s: float, version: int | None = None):
@@ -58,48 +62,59 @@ class AlertRuns:
 
     @cached_property
     def calm(self) -> Calm:
-        """The run without faults."""
+        """The alerts of the run without faults."""
         return Calm(Watch(self.run(()), self.setup))
 
     def run(self, faults: Sequence[Fault]) -> Run:
-        """The run with *faults*."""
+        """Simulate *faults* with the data plane, for monitoring to scrape."""
         return monitored_run(self.start, Loss(faults=tuple(faults), horizon_s=self.horizon_s))
 
     def outcomes(self, run: Run) -> list[Outcome]:
-        """That of each failure of *run*."""
+        """Return which alerts fired for each failure in *run*."""
         return self.calm.outcomes(Watch(run, self.setup), self._before) if run.timeline.fault_events else []
 
     def absent(self, run: Run) -> tuple[AbsentPrometheus, ...]:
-        """The Prometheuses that run neither in *run* nor without faults."""
-        with_rules, calm = [one for one in self.setup.prometheuses if one.groups], self.calm.watch.run
-        absent = [one for one in with_rules if not any(any(needed_replicas(own, one)) for own in (calm, run))]
-        state = calm.state
-        pods = ([pod for pod in pods_of(calm, one.workload) if state.pod_node[pod] == PENDING] for one in absent)
+        """Return the Prometheus instances with rules that run neither in *run* nor in the baseline."""
+        with_rules, baseline = (
+            [prometheus for prometheus in self.setup.prometheuses if prometheus.groups],
+            self.calm.watch.run,
+        )
+        absent = [
+            prometheus
+            for prometheus in with_rules
+            if not any(any(needed_replicas(observed, prometheus)) for observed in (baseline, run))
+        ]
+        state = baseline.state
+        pods = (
+            [pod for pod in pods_of(baseline, prometheus.workload) if state.pod_node[pod] == PENDING]
+            for prometheus in absent
+        )
         return tuple(
-            AbsentPrometheus(one.name, tuple(map(state.pod_key, pending)), len(absent) == len(with_rules))
-            for one, pending in zip(absent, pods, strict=True)
+            AbsentPrometheus(prometheus.name, tuple(map(state.pod_key, pending)), len(absent) == len(with_rules))
+            for prometheus, pending in zip(absent, pods, strict=True)
         )
 
     def _before(self, time_s: float) -> Replays | None:
-        """What fires in the run of the Scenario without the faults that begin at *time_s* or later.
+        """Replay the Scenario without the faults that begin at or after *time_s*, and return what fires.
 
-        None where what begins then is part of an earlier fault, such as a step of a workflow, or past MOST_REPLAYS.
+        Return None if no fault begins then (it may be a step of an earlier workflow), or after ``MAX_REPLAYS`` replays.
         """
         if time_s in self._begins_s and time_s not in self._replays and len(self._replays) < MOST_REPLAYS:
             faults = self.start.case.scenario.faults
-            named = (replace(fault, name=fault_name(fault, at)) for at, fault in enumerate(faults))
+            named = (replace(fault, name=fault_name(fault, index)) for index, fault in enumerate(faults))
             earlier = [fault for fault in named if fault.at_s < time_s]
             self._replays[time_s] = self.calm.replays(Watch(self.run(earlier), self.setup))
         return self._replays.get(time_s)
 
     @property
     def notes(self) -> list[Note]:
-        """What is assumed, unknown or without effect in the monitoring and in the series that its rules read."""
-        of_scrapes = (note for replica in self.calm.watch.replicas for note in replica.scraped.notes)
-        of_clock = notes_on_clock(self.start.case, self.setup.prometheuses)
-        return [*self.setup.notes, *of_scrapes, *of_clock, *self._notes_on_metrics()]
+        """The notes on the monitoring configuration and on the series that its rules read."""
+        scrape_notes = (note for replica in self.calm.watch.replicas for note in replica.scraped.notes)
+        clock_notes = notes_on_clock(self.start.case, self.setup.prometheuses)
+        return [*self.setup.notes, *scrape_notes, *clock_notes, *self._notes_on_metrics()]
 
     def _notes_on_metrics(self) -> Iterator[Note]:
+        """Yield one note per assumption behind the metrics that the rules read."""
         watch, metrics = self.calm.watch, dict[str, dict[str, None]]()
         for rule in watch.rules:
             for replica in watch.replicas_of(rule)[:1]:
@@ -109,12 +124,12 @@ class AlertRuns:
             yield Note(category=ASSUMED, subject=listed(sorted(names), 3), reason=reason)
 
     def __getstate__(self) -> dict[str, Any]:
-        """A worker plays the run without faults again, which costs less than sending its series."""
+        """Leave out the baseline. A worker can rerun it faster than it can receive its series."""
         return {name: value for name, value in vars(self).items() if name != "calm"}
 
 
 def _why_no_rules(setup: MonitoringSetup) -> Iterator[str]:
-    """Lines on the rules that do not count, and on what the input lacks; each command has a line of its own."""
+    """Yield lines that explain why no rule applies and how to add some. Each command gets its own line."""
     causes = [note for note in setup.notes if note.first and note.category in (LEFT_OUT, NO_EFFECT)]
     yield from (f"{note.subject}: {note.reason}." for note in causes[:MOST_CAUSES])
     if setup.exports:

@@ -1,4 +1,4 @@
-"""The channels of a model played over a Timeline, and their tables."""
+"""Simulate the Model's Hyperledger Fabric channels over a Timeline, and build their tables."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
@@ -8,11 +8,11 @@ from numpy.typing import NDArray
 from gxsim.fabric.assembly import channel_of, paths_of
 from gxsim.fabric.capacity_tables import limit_table, stage_capacities
 from gxsim.fabric.channel import Channel, poisson
-from gxsim.fabric.commands import through_paths
 from gxsim.fabric.inputs import input_table
 from gxsim.fabric.saturation import saturation_sweep
 from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.fabric.sharing import sharing_peers
+from gxsim.fabric.submitters import through_paths
 from gxsim.fabric.tables import (
     client_table,
     ledger_history,
@@ -56,14 +56,15 @@ def ledger_tables(
     streams: Streams,
     writes_s: Mapping[str, NDArray] | None = None,
 ) -> tuple[tuple[LedgerSeries, ...], list[Table]]:
-    """Every channel of the model through the run, with its tables; one whose orderers are not there is left out.
+    """Simulate each channel whose orderers exist. Return their series and tables.
 
-    *writes_s* are the times at which requests left a write in each outbox, where the traffic was played too.
+    *writes_s* holds the times of the writes to each outbox if traffic was simulated. Otherwise commands arrive as a
+    Poisson process.
     """
     timeline = health.timeline
-    series, capacities, sweeps, least = [], [], [], []
-    alone = list(channels(case, health, histories, streams))
-    for channel in sharing_peers(alone, [write_rate(case.model, one.ledger) for one in alone]):
+    series, capacities, sweeps, limits = [], [], [], []
+    independent = list(channels(case, health, histories, streams))
+    for channel in sharing_peers(independent, [write_rate(case.model, channel.ledger) for channel in independent]):
         ledger = channel.ledger
         commands = streams.take(f"ledger/{ledger.name}/commands")
         if writes_s is None or ledger.rate is not None:
@@ -76,25 +77,26 @@ def ledger_tables(
         rng = streams.take(f"ledger/{ledger.name}")
         series.append(ledger_series(channel, created_s, timeline.horizon_s, bin_s=LEDGER_BIN_S, rng=rng))
         capacities.append(stage_capacities(channel))
-        least.append(limit_table(channel, write_rate(case.model, ledger)))
+        limits.append(limit_table(channel, write_rate(case.model, ledger)))
         sweeps.append(saturation_sweep(channel))
     if not series:
         return (), []
-    about = (ledger_table, ledger_history, pause_table, peer_table, peer_history, client_table)
-    inputs = input_table(case.model, [one.ledger for one in series])
+    builders = (ledger_table, ledger_history, pause_table, peer_table, peer_history, client_table)
+    inputs = input_table(case.model, [entry.ledger for entry in series])
     return tuple(series), [
-        *(table(series) for table in about),
+        *(build(series) for build in builders),
         inputs,
-        Table.stacked(least),
+        Table.stacked(limits),
         Table.stacked(capacities),
         Table.stacked(sweeps),
     ]
 
 
 def channels(case: Case, health: Health, histories: Sequence[LeaderHistory], streams: Streams) -> Iterator[Channel]:
-    """Every channel of the model whose orderers are there, as it is in the run.
+    """Yield each channel whose orderers exist, with the conditions that it meets during the run.
 
-    Each is a Raft group of its own: the first on a group of orderers has the group's leaders, others elect their own.
+    Every channel is its own Raft group. The first on a set of orderers reuses their leader history; the others hold
+    their own elections.
     """
     timeline = health.timeline
     by_group = {history.members.group.name: history for history in histories}
@@ -106,7 +108,7 @@ def channels(case: Case, health: Health, histories: Sequence[LeaderHistory], str
             continue
         if ledger.orderers in seen:
             rng = streams.take(f"consensus/{ledger.orderers}/{ledger.name}")
-            meets = conditions(history.members, delays_s, timeline.degradations)
-            history = leader_history(history.members, meets, timeline.horizon_s, rng)
+            link_conditions = conditions(history.members, delays_s, timeline.degradations)
+            history = leader_history(history.members, link_conditions, timeline.horizon_s, rng)
         seen.add(ledger.orderers)
         yield channel_of(ledger, history, health, delays_s)

@@ -1,4 +1,4 @@
-"""The series that a Grafana would read of a run: those of the cluster's main Prometheus, one replica at a time."""
+"""Collect the series that Grafana would read during a run, from the cluster's main Prometheus."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -24,7 +24,7 @@ from gxsim.util.units import listed
 
 @dataclass(frozen=True, kw_only=True)
 class Collected:
-    """What *replicas* of *prometheus* have seen of *run*; no two of them run at the same time."""
+    """What the *replicas* of *prometheus* scraped during *run*. No two of these replicas run at the same time."""
 
     run: Run
     prometheus: Prometheus
@@ -32,17 +32,17 @@ class Collected:
     notes: tuple[Note, ...]
 
     def store(self) -> Store:
-        """The series that the replicas have by now, each set of labels once."""
+        """Merge the replicas' series into one Store, with one series per label set."""
         stores = [replica.store for replica in self.replicas]
         return Store({name for store in stores for name in store.names}, partial(_joined, stores))
 
     def assumptions(self, metric: str) -> list[str]:
-        """What the values of *metric* rest on."""
+        """Return the assumptions behind the values of *metric*."""
         texts = (exporter.assumption(metric) for _, exporter in self._scrapes if metric in exporter.metrics)
         return list(dict.fromkeys(filter(None, texts)))
 
     def interval_s(self, metric: str) -> float:
-        """The longest interval at which *metric* is scraped; 0 where no exporter has it."""
+        """Return the longest scrape interval of *metric*, or 0 if no exporter has it."""
         if metric == UP:
             return max((job.interval_s for job in self.prometheus.jobs), default=0.0)
         return max((job.interval_s for job, exporter in self._scrapes if metric in exporter.metrics), default=0.0)
@@ -54,9 +54,9 @@ class Collected:
 
 
 def collected(result: Result, focus: Focus | None = None) -> Collected:
-    """What the Prometheus with most jobs scrapes in *result*; without any, one with the jobs of kube-prometheus.
+    """Scrape *result* with the Prometheus that has the most jobs, or with kube-prometheus defaults if there is none.
 
-    Raises ScenarioError for what is wrong in the configuration of the monitoring.
+    Raise ScenarioError if the monitoring configuration is invalid.
     """
     case, setup = result.case, monitoring_setup(result.case, at_least_one=True)
     health = Health(result.timeline, case.model, result.services)
@@ -69,11 +69,11 @@ def collected(result: Result, focus: Focus | None = None) -> Collected:
         ledgers=result.ledgers,
         focus=focus,
     )
-    prometheus = max(setup.prometheuses, key=lambda one: len(one.jobs))
+    prometheus = max(setup.prometheuses, key=lambda instance: len(instance.jobs))
     all_replicas = scraped(run, prometheus)
     replicas = _one_at_a_time(all_replicas, result.timeline.horizon_s)
-    others = [one.name for one in setup.prometheuses if one is not prometheus]
-    others += [one.name for one in all_replicas if one not in replicas]
+    others = [instance.name for instance in setup.prometheuses if instance is not prometheus]
+    others += [replica.name for replica in all_replicas if replica not in replicas]
     notes = [
         *(note for note in setup.notes if note.first or note.category == ASSUMED),
         *(note for replica in replicas for note in replica.notes),
@@ -84,7 +84,7 @@ def collected(result: Result, focus: Focus | None = None) -> Collected:
 
 
 def _one_at_a_time(replicas: Sequence[Scraped], horizon_s: float) -> list[Scraped]:
-    """The replica that runs longest, and those that run only before or after it."""
+    """Choose the longest-running replica, and further ones whose lifetimes do not overlap those chosen."""
 
     def running_s(replica: Scraped) -> float:
         return sum(min(to_s, horizon_s) - max(from_s, 0.0) for from_s, to_s in replica.lives_s)
@@ -98,6 +98,7 @@ def _one_at_a_time(replicas: Sequence[Scraped], horizon_s: float) -> list[Scrape
 
 
 def _notes_on_choice(replicas: Sequence[Scraped], others: Sequence[str]) -> Iterator[Note]:
+    """Yield notes on the instances that are left out, and on samples that a restart would have lost."""
     name = replicas[0].name
     if others:
         reason = f"only the series of {name} are used"
@@ -108,6 +109,7 @@ def _notes_on_choice(replicas: Sequence[Scraped], others: Sequence[str]) -> Iter
 
 
 def _joined(stores: Sequence[Store], name: str) -> Iterator[Series]:
+    """Yield the series of the metric *name* from all *stores*, merging those with equal labels."""
     parts = defaultdict[Labels, list[Series]](list)
     for series in (series for store in stores for series in store.named(name)):
         parts[series.labels].append(series)

@@ -1,4 +1,7 @@
-"""What the Timeline means for users, consensus groups and ledgers: what they felt, who led, what piled up."""
+"""Simulate the data plane over a finished Timeline: leader elections, user requests and ledger writes.
+
+None of these feed back into the cluster. Requests and ledgers are costly, so they run only if the Scenario asks.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Played:
-    """What was played over a Timeline: its tables, leaders, requests and ledgers, and what is approximate about it."""
+    """The results of the data plane: its tables, leader histories, traffic, ledgers and assumptions."""
 
     tables: tuple[Table, ...]
     histories: tuple[LeaderHistory, ...] = ()
@@ -37,9 +40,9 @@ class Played:
 
 
 def play(case: Case, health: Health, streams: Streams, *, with_answers: bool = True) -> Played:
-    """The consensus groups of *case*, and of traffic and ledger what its scenario asks for, in the run of *health*.
+    """Simulate the consensus groups of *case*, and the traffic and ledgers that its Scenario asks for.
 
-    *with_answers* adds the tables of ``quorum``, which do not depend on the run.
+    *with_answers* adds the tables of ``gxsim quorum``, which do not depend on the faults.
     """
     timeline = health.timeline
     histories, tables = consensus_tables(case, timeline, streams, with_answers=with_answers)
@@ -50,12 +53,12 @@ def play(case: Case, health: Health, streams: Streams, *, with_answers: bool = T
         tables.append(connections)
     traffic = None
     if "traffic" in case.scenario.data_plane:
-        from gxsim.traffic.run import ASSUMPTIONS as TRAFFIC_ASSUMPTIONS  # start-up time, as in traffic_tables
+        from gxsim.traffic.run import ASSUMPTIONS as TRAFFIC_ASSUMPTIONS  # deferred for a faster start-up
 
         traffic, request_tables = traffic_tables(case, health, streams)
         tables, assumptions = [*tables, *request_tables], (*assumptions, *TRAFFIC_ASSUMPTIONS)
     if "ledger" in case.scenario.data_plane:
-        from gxsim.analysis.scenario.channels import (  # start-up time: most runs have no ledger
+        from gxsim.analysis.scenario.channels import (  # deferred: most runs have no ledger
             LEDGER_ASSUMPTIONS,
             ledger_tables,
         )
@@ -75,8 +78,12 @@ def play(case: Case, health: Health, streams: Streams, *, with_answers: bool = T
 
 
 def _unplayed_faults(timeline: Timeline) -> tuple[Note, ...]:
-    """The faults of links that the proposals and blocks of a channel do not feel."""
-    names = [one.fault for one in timeline.degradations if one.action in (BANDWIDTH, LOSS) and not one.severs]
+    """Return a note for each packet loss or bandwidth fault, since the ledger simulation ignores these."""
+    names = [
+        degradation.fault
+        for degradation in timeline.degradations
+        if degradation.action in (BANDWIDTH, LOSS) and not degradation.severs
+    ]
     reason = "packet loss and bandwidth limits do not slow channels"
     return tuple(
         Note(category=NOT_MODELLED, subject=f"Fault {name} in the ledger", reason=reason, first=True)
@@ -87,7 +94,7 @@ def _unplayed_faults(timeline: Timeline) -> tuple[Note, ...]:
 def consensus_tables(
     case: Case, timeline: Timeline, streams: Streams, *, with_answers: bool = True
 ) -> tuple[list[LeaderHistory], list[Table]]:
-    """The leaders of every consensus group of the model, and the tables about them; nothing without groups."""
+    """Simulate the elections of the Model's consensus groups. Return their leader histories and tables."""
     state = timeline.state
     groups = case.model.consensus_groups
     if not groups:
@@ -102,7 +109,7 @@ def consensus_tables(
 
 
 def gap_tables(case: Case, timeline: Timeline, streams: Streams) -> list[Table]:
-    """Only the table ``write_gaps`` of ``consensus_tables``."""
+    """Build only the table ``write_gaps``, or nothing if the Model has no consensus group."""
     if not case.model.consensus_groups:
         return []
     delays_s = delays_by_region(case.model.network, timeline.state.nodes)
@@ -110,11 +117,11 @@ def gap_tables(case: Case, timeline: Timeline, streams: Streams) -> list[Table]:
 
 
 def traffic_tables(case: Case, health: Health, streams: Streams) -> tuple[Traffic, list[Table]]:
-    """Every request of the model's users followed to its end: what was counted, and all tables.
+    """Simulate every request of the Model's users. Return the counts and the tables.
 
-    Raises ScenarioError for a model without users or paths.
+    Raise ScenarioError if the Model has no users or no paths.
     """
-    from gxsim.traffic.results.retried import bridged_tables  # start-up time: most runs follow no request
+    from gxsim.traffic.results.retried import bridged_tables  # deferred: most runs have no traffic
     from gxsim.traffic.results.tables import tables_of
     from gxsim.traffic.run import run_traffic
 

@@ -1,4 +1,9 @@
-"""Expectations of a scenario held against its run."""
+"""Check a Scenario's expectations, such as ``unavailable(shop/*) < 90s``, against the tables of its run.
+
+``MEASURERS`` maps each measure to a function of the tables and the expectation. The expectation's argument is a glob
+pattern, and a measure reports the worst or the total of the matching objects. These functions raise LookupError if
+nothing matches, which is an error in the Scenario, and ``NotMeasurable`` if the value is unknown.
+"""
 
 import math
 from collections import Counter, defaultdict
@@ -35,16 +40,15 @@ NOTHING_SENT = "no such request was sent; give the users in the Model a rate abo
 
 
 class NotKnown(Exception):
-    """The input or the run does not give a measure; the message says what would."""
+    """The input or the run does not determine a measure. The message says what is missing."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Verdict:
-    """One expectation, what was observed, and whether it holds.
+    """The outcome of one expectation. An unknown value never holds, and ``why_unknown`` says what is missing.
 
-    What is ``unknown`` does not hold; ``why_unknown`` says what would make it known. ``may_fail_s`` has the Services,
-    Jobs, paths or channels with which it would not hold if they failed whenever they may, each with that time.
-    ``assumed_run_s`` has the Jobs and CronJobs on whose assumed run time it rests.
+    ``may_fail_s`` has the time at risk of each object that would violate the expectation if that time counted as
+    downtime. ``assumed_run_s`` has the assumed run times of the Jobs and CronJobs that the outcome depends on.
     """
 
     expectation: Expectation
@@ -56,7 +60,7 @@ class Verdict:
 
     @property
     def observed_text(self) -> str:
-        """The observed value in the measure's unit."""
+        """The observed value, formatted in the measure's unit."""
         unit = MEASURES[self.expectation.measure][1]
         if isinstance(self.observed, str):
             return self.observed
@@ -72,10 +76,10 @@ def judge(
     *,
     measures: Container[str] = MEASURES,
 ) -> tuple[Verdict, ...]:
-    """A verdict on each expectation, from the run's tables; ScenarioError for one that names nothing there is.
+    """Evaluate each expectation against *tables*. Raise ScenarioError if one matches no object.
 
-    Only the objects of *scope* count, and an expectation that names none of them gets no verdict. What holds for
-    the whole cluster, such as ``moved == 10``, holds for each namespace. Those of other *measures* get none.
+    Expectations that are not among *measures*, or that match nothing in *scope*, are skipped. One that holds for the
+    whole cluster, such as ``moved == 10``, holds for every namespace.
     """
     verdicts = []
     for position, expectation in enumerate(expectations):
@@ -89,20 +93,21 @@ def judge(
             verdicts.append(verdict)
             continue
         with suppress(LookupError):
-            own = _verdict(_of_scope(tables, scope, expectation), expectation)
-            verdicts.append(verdict if verdict.holds and not own.holds else own)
+            scoped_verdict = _verdict(_of_scope(tables, scope, expectation), expectation)
+            verdicts.append(verdict if verdict.holds and not scoped_verdict.holds else scoped_verdict)
     return tuple(verdicts)
 
 
 def _of_scope(tables: Tables, scope: Scope, expectation: Expectation) -> Tables:
-    """The rows that count; the sum over all paths does only where *expectation* does not choose by a pattern."""
-    own = scope.tables(tables)
+    """Limit *tables* to *scope*. The total row of all paths stays only if *expectation* names it."""
+    scoped = scope.tables(tables)
     if expectation.measure == "answered" and expectation.argument != "all":
-        own["paths"] = own["paths"].where(lambda row: row["path"] != "all")
-    return own
+        scoped["paths"] = scoped["paths"].where(lambda row: row["path"] != "all")
+    return scoped
 
 
 def _verdict(tables: Tables, expectation: Expectation) -> Verdict:
+    """Evaluate one expectation. Raise LookupError if it matches no object."""
     try:
         observed = MEASURERS[expectation.measure](tables, expectation)
         _need_an_end(tables, expectation, observed)
@@ -115,9 +120,9 @@ def _verdict(tables: Tables, expectation: Expectation) -> Verdict:
 
 
 def observe(tables: Tables, measure: str, argument: str) -> tuple[float | None, str]:
-    """The value of a numeric *measure* of what matches *argument*, or None, and why it may be worse or is unknown.
+    """Measure the objects that match *argument*. Return the value (None if unknown) and a caveat (empty if none).
 
-    Raises LookupError where nothing matches.
+    Raise LookupError if nothing matches.
     """
     bound = Expectation(text=measure, measure=measure, argument=argument, comparison="<", value=math.inf)
     value = None
@@ -132,50 +137,54 @@ def observe(tables: Tables, measure: str, argument: str) -> tuple[float | None, 
 
 
 def may_fail_remark(names: Sequence[str]) -> str:
-    """What to say of a measure that leaves out the time in which the objects with these *names* only may fail."""
+    """Return the caveat that a measure leaves out the time in which the named objects are only at risk."""
     return f"{listed(names, 3)} may fail beyond that, which is not counted"
 
 
 def _need_an_end(tables: Tables, expectation: Expectation, observed: float | str) -> None:
-    """Raise NotKnown if an outage stays below its bound only because the run ends first."""
+    """Raise NotMeasurable if an outage stays below its bound only because the run ends first."""
     if expectation.measure in LASTING and expectation.comparison in ("<", "<=") and expectation.holds(observed):
-        lasting = dict.fromkeys(LASTING[expectation.measure](tables))
-        if names := [name for name in lasting if fnmatchcase(name, expectation.argument)]:
+        ongoing = dict.fromkeys(LASTING[expectation.measure](tables))
+        if names := [name for name in ongoing if fnmatchcase(name, expectation.argument)]:
             state = _STILL.get(expectation.measure, "down")
             is_down = f"{listed(names, 3)} {'are' if names[1:] else 'is'} still {state} at the end of the run"
             raise NotKnown(f"{is_down}; increase the horizon")
 
 
 def _without_endpoint_at_end(tables: Tables) -> Iterator[str]:
+    """Yield the Services that end the run without a ready endpoint, unless they were scaled to 0."""
     rows = (row for row in tables["services"].rows() if row["none_s"] > row["scaled_to_zero_s"] == 0)
     return (row["service"] for row in rows if row["none_to_s"] is None)
 
 
-def _in_last_interval(column: str, word: str, tables: Tables) -> Iterator[str]:
-    """The Services that have *word* in a *column* of ``service_intervals`` when the run ends."""
+def _in_last_interval(column: str, value: str, tables: Tables) -> Iterator[str]:
+    """Yield the Services whose last row in ``service_intervals`` has *value* in *column*."""
     horizon_s = _horizon_s(tables)
     rows = tables["service_intervals"].rows()
-    return (row["service"] for row in rows if row[column] == word and row["to_s"] >= horizon_s)
+    return (row["service"] for row in rows if row[column] == value and row["to_s"] >= horizon_s)
 
 
 def _failing_at_end(tables: Tables) -> Iterator[str]:
+    """Yield the Services that end the run down, for lack of endpoints or of a dependency."""
     yield from _without_endpoint_at_end(tables)
     rows = (row for row in tables["failing"].rows() if (row["kind"], row["state"]) == (SERVICE, STATES[FAILS]))
     yield from (row["object"] for row in rows if row["to_s"] is None and not row["by_itself"])
 
 
 def _short_at_end(tables: Tables) -> Iterator[str]:
+    """Yield the workloads that end the run with missing pods."""
     yield from (workload for workload, _ in _unreplaced(tables))
     yield from (row["workload"] for row in _never_up(tables))
 
 
 def _without_quorum_at_end(tables: Tables) -> Iterator[str]:
+    """Yield the consensus groups that end the run without quorum."""
     last = {row["group"]: row["quorum"] for row in tables["quorum"].rows()}
     return (group for group, has_quorum in last.items() if not has_quorum)
 
 
 def _may_fail_s(tables: Tables, expectation: Expectation, observed: float) -> dict[str, float]:
-    """For how long each matching object may fail, of those that break *expectation* if they do; the longest first."""
+    """Return the time at risk of each object that would violate *expectation* if it were down then, longest first."""
     kinds, at_worst = AT_WORST[expectation.measure]
     spans = defaultdict[str, list[Span]](list)
     for row in tables["health"].rows():
@@ -186,15 +195,15 @@ def _may_fail_s(tables: Tables, expectation: Expectation, observed: float) -> di
         ):
             spans[row["object"]].append((row["from_s"], row["to_s"]))
     may_fail_s = {
-        name: total_duration_s(own)
-        for name, own in spans.items()
-        if not expectation.holds(at_worst(tables, replace(expectation, argument=name), own, observed))
+        name: total_duration_s(object_spans)
+        for name, object_spans in spans.items()
+        if not expectation.holds(at_worst(tables, replace(expectation, argument=name), object_spans, observed))
     }
-    return dict(sorted(may_fail_s.items(), key=lambda item: (-item[1], item[0])))
+    return dict(sorted(may_fail_s.items(), key=lambda entry: (-entry[1], entry[0])))
 
 
 def _own(tables: Tables, expectation: Expectation) -> float | None:
-    """The measure of the one object that *expectation* names; None where the run has none for it."""
+    """Measure the single object that *expectation* names, or return None if that is not possible."""
     try:
         return float(MEASURERS[expectation.measure](tables, expectation))
     except (LookupError, NotKnown):
@@ -202,19 +211,21 @@ def _own(tables: Tables, expectation: Expectation) -> float | None:
 
 
 def _longer_s(tables: Tables, expectation: Expectation, spans: Sequence[Span], observed_s: float) -> float:
-    """The time for which an object fails if it does so in *spans*, too."""
-    own_s = _own(tables, expectation)
-    return observed_s if own_s is None else max(observed_s, own_s + total_duration_s(spans))
+    """Return the worst downtime if the object is also down during *spans*."""
+    downtime_s = _own(tables, expectation)
+    return observed_s if downtime_s is None else max(observed_s, downtime_s + total_duration_s(spans))
 
 
 def _fewer_answered(tables: Tables, expectation: Expectation, spans: Sequence[Span], observed: float) -> float:
-    """The share that is answered if a path fails in *spans*, too, and requests come at an even rate."""
-    own, horizon_s = _own(tables, expectation), _horizon_s(tables)
-    return observed if own is None else min(observed, max(0.0, own - 100.0 * total_duration_s(spans) / horizon_s))
+    """Return the worst success percentage if the path also fails during *spans*, at an even request rate."""
+    percent, horizon_s = _own(tables, expectation), _horizon_s(tables)
+    return (
+        observed if percent is None else min(observed, max(0.0, percent - 100.0 * total_duration_s(spans) / horizon_s))
+    )
 
 
 def _with_failing_jobs(tables: Tables, expectation: Expectation, spans: Sequence[Span], observed: float) -> float:
-    """A measure of Jobs if those have failed that ran within *spans*."""
+    """Return the worst value of a Job measure if all Jobs that ran during *spans* fail."""
 
     def at_worst(job: dict[str, Any]) -> dict[str, Any]:
         ended_s = math.inf if job["ended_s"] is None else job["ended_s"]
@@ -222,33 +233,33 @@ def _with_failing_jobs(tables: Tables, expectation: Expectation, spans: Sequence
         return job | {"outcome": FAILED} if ran else job
 
     jobs = tables["jobs"].schema.table(map(at_worst, tables["jobs"].rows()))
-    own = _own({"jobs": jobs, "cron_jobs": tables["cron_jobs"]}, expectation)
+    value = _own({"jobs": jobs, "cron_jobs": tables["cron_jobs"]}, expectation)
     worse = min if expectation.measure == "succeeded" else max
-    return observed if own is None else worse(observed, own)
+    return observed if value is None else worse(observed, value)
 
 
 def _longer_without_success_s(
     tables: Tables, expectation: Expectation, spans: Sequence[Span], observed_s: float
 ) -> float:
-    """A CronJob may go without success for as long as it may fail."""
+    """Return the longest time without a successful Job if the CronJob fails throughout *spans*."""
     return max(observed_s, *(to_s - from_s for from_s, to_s in spans))
 
 
 def _known(value: float | None, why_unknown: str) -> float:
-    """*value*; NotKnown where it is None."""
+    """Return *value*, or raise NotMeasurable if it is None."""
     if value is None:
         raise NotKnown(why_unknown)
     return value
 
 
 def _need_disk_sizes(nodes: Iterable[Mapping[str, Any]]) -> None:
-    """Raise NotKnown if a row of *nodes* has no size of its disk."""
+    """Raise NotMeasurable if any of the *nodes* rows has no disk size."""
     if names := list(dict.fromkeys(row["node"] for row in nodes if row["allocatable_disk_bytes"] is None)):
         raise NotKnown(f"the disk size of {listed(names, 3)} is unknown; {GIVE_DISK_SIZE}")
 
 
 def _matching(table: Table, column: str, expectation: Expectation, *, noun: str = "") -> list[dict[str, Any]]:
-    """Rows whose *column* matches the expectation's pattern; LookupError, the scenario's fault, if none does."""
+    """Return the rows whose *column* matches the expectation's pattern. Raise LookupError if there is none."""
     rows = [row for row in table.rows() if fnmatchcase(str(row[column]), expectation.argument)]
     if not rows:
         names = sorted({str(value) for value in table.columns[column]})
@@ -257,7 +268,7 @@ def _matching(table: Table, column: str, expectation: Expectation, *, noun: str 
 
 
 def _worst(table: str, by: str, column: str, worst: Callable = max) -> Callable[[Tables, Expectation], float]:
-    """A measure: the worst value of *column* among rows of *table* whose *by* matches."""
+    """Build a measure: the *worst* value of *column* among the rows of *table* whose column *by* matches."""
 
     def measure(tables: Tables, expectation: Expectation) -> float:
         return float(worst(row[column] for row in _matching(tables[table], by, expectation)))
@@ -266,20 +277,20 @@ def _worst(table: str, by: str, column: str, worst: Callable = max) -> Callable[
 
 
 def _outage(column: str) -> Callable[[Tables, Expectation], float]:
-    """A measure: the longest time in *column* of the matching Services; unknown where one of them never served.
+    """Build a measure that returns the longest time in *column* among the matching Services.
 
-    The outages of the others decide if no longer one could change the verdict.
+    It is unknown if one of them never had a ready endpoint, unless the others already decide the outcome.
     """
 
     def measure(tables: Tables, expectation: Expectation) -> float:
         rows = _matching(tables["services"], "service", expectation)
         longest_s = float(max(row[column] for row in rows))
-        never = [row["service"] for row in rows if math.isnan(row["availability_percent"]) and not row[column]]
+        never_served = [row["service"] for row in rows if math.isnan(row["availability_percent"]) and not row[column]]
         is_decided = expectation.holds(longest_s) == expectation.holds(math.inf)
         if expectation.comparison in ("==", "!="):
             is_decided = longest_s > float(expectation.value)
-        if never and not (longest_s and is_decided):
-            names = listed(never, 3)
+        if never_served and not (longest_s and is_decided):
+            names = listed(never_served, 3)
             raise NotKnown(f"no ready endpoint at {names} for the whole run, so there is no outage to measure")
         return longest_s
 
@@ -287,6 +298,8 @@ def _outage(column: str) -> Callable[[Tables, Expectation], float]:
 
 
 def _outcomes(*names: str) -> Callable[[Tables, Expectation], float]:
+    """Build a measure that counts the affected pods with one of the given outcomes."""
+
     def measure(tables: Tables, _: Expectation) -> float:
         return float(sum(outcome in names for outcome in tables["pods"].columns["outcome"]))
 
@@ -294,6 +307,7 @@ def _outcomes(*names: str) -> Callable[[Tables, Expectation], float]:
 
 
 def _quorum_lost(tables: Tables, expectation: Expectation) -> float:
+    """Return the longest total time without quorum among the matching groups."""
     rows = _matching(tables["quorum"], "group", expectation)
     lost: dict[str, float] = {}
     for row in rows:
@@ -302,16 +316,19 @@ def _quorum_lost(tables: Tables, expectation: Expectation) -> float:
 
 
 def _quorum(tables: Tables, expectation: Expectation) -> str:
+    """Return "kept" if no matching group ever loses quorum, otherwise "lost"."""
     return "kept" if _quorum_lost(tables, expectation) == 0 else "lost"
 
 
 def _write_gap(tables: Tables, expectation: Expectation) -> float:
+    """Return the longest pause in writes among the matching groups."""
     _matching(tables["leaders"], "group", expectation)
     gaps = [row for row in tables["write_gaps"].rows() if fnmatchcase(row["group"], expectation.argument)]
     return max((row["gap_s"] for row in gaps), default=0.0)
 
 
 def _commit(tables: Tables, expectation: Expectation) -> float:
+    """Return the slowest commit latency among the matching groups; inf if none commits."""
     rows = _matching(tables["leaders"], "group", expectation)
     commits_s = [row["slowest_commit_s"] for row in rows if row["slowest_commit_s"] is not None]
     has_leader = any(row["leader"] for row in rows)
@@ -322,13 +339,14 @@ def _commit(tables: Tables, expectation: Expectation) -> float:
 
 
 def _elections(tables: Tables, expectation: Expectation) -> float:
-    """The most of any group: leader terms after the first."""
+    """Return the largest number of leader terms after the first among the matching groups."""
     groups = [row["group"] for row in _matching(tables["leaders"], "group", expectation) if row["leader"]]
     return float(max((groups.count(group) - 1 for group in set(groups)), default=0))
 
 
 def _without(tables: Tables, expectation: Expectation) -> float:
-    rows = [r for r in tables["pods"].rows() if fnmatchcase(r["workload"], expectation.argument)]
+    """Return the longest time for which a matching workload lacks one of its pods."""
+    rows = [row for row in tables["pods"].rows() if fnmatchcase(row["workload"], expectation.argument)]
     never_up = (row for row in _never_up(tables) if fnmatchcase(row["workload"], expectation.argument))
     waits_s = [_horizon_s(tables) - row["since_s"] for row in never_up]
     if not rows and not waits_s:
@@ -337,16 +355,18 @@ def _without(tables: Tables, expectation: Expectation) -> float:
 
 
 def _ready(tables: Tables, expectation: Expectation) -> float:
+    """Count the pods of the matching workloads that are serving at the end."""
     return float(sum(row["answering_end"] for row in _matching(tables["workloads"], "workload", expectation)))
 
 
 def _not_ready(tables: Tables, expectation: Expectation) -> float:
+    """Count the desired pods of the matching workloads that are not serving at the end."""
     rows = _matching(tables["workloads"], "workload", expectation)
     return float(sum(max(row["desired"] - row["answering_end"], 0) for row in rows))
 
 
 def _not_ready_for(tables: Tables, expectation: Expectation) -> float:
-    """A cause matches by its name in tables, and by that in texts."""
+    """Count the pods that are not serving at the end for a matching cause, by its table name or display name."""
     names = {name: cause for cause in REMEDIES for name in (cause, text_of_cause(cause))}
     causes = {cause for name, cause in names.items() if fnmatchcase(name, expectation.argument)}
     if not causes:
@@ -355,31 +375,32 @@ def _not_ready_for(tables: Tables, expectation: Expectation) -> float:
 
 
 def _targets_down(tables: Tables, expectation: Expectation) -> float:
+    """Count the scrape targets of the matching Prometheus jobs that are down at the end."""
     if not tables.get("scrape_targets"):
         raise NotKnown("no Prometheus has a target; add its configuration or ServiceMonitors with -f")
     return float(sum(not row["is_up"] for row in _matching(tables["scrape_targets"], "job", expectation)))
 
 
 def _stuck(tables: Tables, _: Expectation) -> float:
-    """Lost pods in whose place none answers, and those that never came up; ``missing`` has those that were refused."""
+    """Count the pods that were never replaced or never came up. Rejected pods count under ``missing`` instead."""
     stuck = _unreplaced(tables)
     for row in _never_up(tables):
         if row["cause"] not in (*ADMISSION_CAUSES, "starting"):
             stuck[row["workload"], row["kind"]] += row["never_up"]
     for row in tables["workloads"].rows():
-        if row["kind"] in (*TO_AN_END, "Pod"):  # what runs to an end is not in the table unrecovered
+        if row["kind"] in (*TO_AN_END, "Pod"):  # the table unrecovered omits run-to-completion pods
             key = row["workload"], row["kind"]
             stuck[key] = max(stuck[key], row["pending"])
     return float(stuck.total())
 
 
 def _unreplaced(tables: Tables) -> Counter[tuple[str, str]]:
-    """How many lost pods of each workload and kind have no successor that answers."""
+    """Count the failed pods without a serving replacement, by workload and kind."""
     return Counter((row["workload"], row["kind"]) for row in tables["pods"].rows() if row["outcome"] in NOT_RECOVERED)
 
 
 def _never_up(tables: Tables) -> Iterator[dict[str, Any]]:
-    """Rows of ``unrecovered`` with pods that are desired and never answered; the surge of a rollout is not desired."""
+    """Yield the rows of ``unrecovered`` for desired pods that never served. Surge pods of a rollout are not desired."""
     unreplaced = _unreplaced(tables)
     short = {
         (key := (row["workload"], row["kind"])): row["desired"] - row["answering_end"] - unreplaced[key]
@@ -393,15 +414,18 @@ def _never_up(tables: Tables) -> Iterator[dict[str, Any]]:
 
 
 def _stuck_rollouts(tables: Tables, expectation: Expectation) -> float:
+    """Count the matching workloads whose rollout is stuck."""
     return float(sum(bool(row["stuck_rollout"]) for row in _matching(tables["workloads"], "workload", expectation)))
 
 
 def _refused_claims(tables: Tables, _: Expectation) -> float:
+    """Count the PVCs whose creation was rejected."""
     events = (row for row in tables["events"].rows() if row["kind"] == "PersistentVolumeClaim")
     return float(len({row["object"] for row in events if row["reason"] == "FailedCreate"}))
 
 
 def _data_lost(tables: Tables, expectation: Expectation) -> float:
+    """Count the destroyed volumes of the matching workloads."""
     workloads = {row["workload"] for row in _matching(tables["workloads"], "workload", expectation)}
     lost = (f"{namespace_in(row['claim'])}/{row['workload']}" for row in tables["volumes"].rows() if row["lost"])
     return float(sum(workload in workloads for workload in lost))
@@ -412,28 +436,31 @@ def _horizon_s(tables: Tables) -> float:
 
 
 def _detected(tables: Tables, expectation: Expectation) -> float:
+    """Return the longest time until the failure of a matching node is detected; inf if one never is."""
     rows = _matching(tables["node_losses"], "node", expectation)
-    return max(float("inf") if r["noticed_s"] is None else r["noticed_s"] - r["lost_s"] for r in rows)
+    return max(float("inf") if row["noticed_s"] is None else row["noticed_s"] - row["lost_s"] for row in rows)
 
 
 def _p99(tables: Tables, expectation: Expectation) -> float:
-    from gxsim.traffic.results.tables import is_endless  # start-up time: most runs follow no request
+    """Return the worst p99 latency of ``PATH`` or ``PATH/POPULATION``; inf if a queue grows without bound."""
+    from gxsim.traffic.results.tables import is_endless  # deferred: most runs have no traffic
 
     paths = list(_played(tables, "paths", "traffic").rows())
     path, _, population = expectation.argument.rpartition("/")
     if not path or any(row["path"] == expectation.argument for row in paths):  # a name may have a slash
         path, population = expectation.argument, ""
-    rows = [r for r in paths if r["path"] == path and fnmatchcase(r["population"], population or "*")]
+    rows = [row for row in paths if row["path"] == path and fnmatchcase(row["population"], population or "*")]
     if not rows:
-        names = sorted({f"{r['path']}/{r['population']}" for r in paths})
+        names = sorted({f"{row['path']}/{row['population']}" for row in paths})
         raise LookupError(f"no path/users matches; {unknown_name(expectation.argument, names)}")
-    if any(r["answered"] and is_endless(r, "p99") for r in rows):
+    if any(row["answered"] and is_endless(row, "p99") for row in rows):
         return float("inf")
-    p99_s = max((r["observed_p99_s"] for r in rows if r["observed_p99_s"] is not None), default=None)
+    p99_s = max((row["observed_p99_s"] for row in rows if row["observed_p99_s"] is not None), default=None)
     return _known(p99_s, "no request succeeded, so there is no latency to measure")
 
 
 def _requests(tables: Tables, expectation: Expectation) -> float:
+    """Return the highest percentage of a node's allocatable cpu, memory or disk that is requested."""
     resource = expectation.argument
     amounts = {"cpu": "most_requests_cpu_milli", "memory": "most_requests_memory_bytes", "disk": "volumes_bytes"}
     offers = {"cpu": "allocatable_cpu_milli", "memory": "allocatable_memory_bytes", "disk": "allocatable_disk_bytes"}
@@ -446,6 +473,7 @@ def _requests(tables: Tables, expectation: Expectation) -> float:
 
 
 def _full(tables: Tables, expectation: Expectation) -> float:
+    """Return the longest total time for which the disk of a matching node is full."""
     nodes = _matching(tables["nodes"], "node", expectation)
     spans = {
         (row["node"], row["from_s"], float("inf") if row["to_s"] is None else row["to_s"])
@@ -460,12 +488,13 @@ def _full(tables: Tables, expectation: Expectation) -> float:
 
 
 def _answered(tables: Tables, expectation: Expectation) -> float:
+    """Return the lowest percentage of successful requests among the matching paths."""
     sums: dict[str, tuple[float, float]] = {}
     rows = _matching(_played(tables, "paths", "traffic"), "path", expectation)
     several = len({row["population"] for row in rows}) > 1
     for row in rows:
         if several and row["population"] != "all":
-            continue  # a part of the sum
+            continue  # already included in the row "all"
         answered, sent = sums.get(row["path"], (0.0, 0.0))
         sums[row["path"]] = answered + row["answered"], sent + row["sent"]
     shares = (100.0 * answered / sent for answered, sent in sums.values() if sent)
@@ -473,12 +502,14 @@ def _answered(tables: Tables, expectation: Expectation) -> float:
 
 
 def _attempts(tables: Tables, expectation: Expectation) -> float:
+    """Return the highest mean number of attempts per request among the matching populations."""
     rows = _matching(_played(tables, "paths", "traffic"), "population", expectation)
     attempts = (row["attempts"] / row["sent"] for row in rows if row["attempts"] is not None and row["sent"])
     return _known(max(attempts, default=None), NOTHING_SENT)
 
 
 def _stood_still(tables: Tables, expectation: Expectation) -> float:
+    """Return the longest total time without commits among the matching channels."""
     channels = _matching(_played(tables, "ledger_clients", "ledger"), "channel", expectation)
     pauses = list(tables["ledger_pauses"].rows())
     return max(
@@ -488,13 +519,14 @@ def _stood_still(tables: Tables, expectation: Expectation) -> float:
 
 
 def _commit_p99(tables: Tables, expectation: Expectation) -> float:
+    """Return the worst p99 from submission to commit among the matching channels; inf if one has no commit."""
     rows = _matching(_played(tables, "ledger_latency", "ledger"), "channel", expectation)
     latencies_s = [row["observed_p99_s"] for row in rows if row["latency"] == "submitted_to_committed"]
     return max(float("inf") if value is None else value for value in latencies_s)
 
 
 def _of_channel(table: str, column: str) -> Callable[[Tables, Expectation], float]:
-    """A measure: the worst value of *column* of a ledger's *table*."""
+    """Build a measure that returns the largest value of *column* in a ledger *table* among the matching channels."""
 
     def measure(tables: Tables, expectation: Expectation) -> float:
         _played(tables, table, "ledger")
@@ -504,7 +536,7 @@ def _of_channel(table: str, column: str) -> Callable[[Tables, Expectation], floa
 
 
 def _jobs_by_owner(tables: Tables, expectation: Expectation) -> dict[str, list[dict[str, Any]]]:
-    """Rows of ``jobs`` of each matching CronJob, and of each matching Job without one; LookupError if none matches."""
+    """Group the rows of ``jobs`` by matching CronJob or standalone Job. Raise LookupError if none matches."""
     jobs: dict[str, list[dict[str, Any]]] = {name: [] for name in tables["cron_jobs"].columns["cron_job"]}
     for job in tables["jobs"].rows():
         jobs.setdefault(job["cron_job"] or job["job"], []).append(job)
@@ -515,21 +547,26 @@ def _jobs_by_owner(tables: Tables, expectation: Expectation) -> dict[str, list[d
 
 
 def _cron_jobs(tables: Tables, expectation: Expectation) -> list[dict[str, Any]]:
-    """Matching rows of ``cron_jobs``; LookupError if there is none."""
+    """Return the matching rows of ``cron_jobs``. Raise LookupError if there is none."""
     return _matching(tables["cron_jobs"], "cron_job", expectation, noun="CronJob")
 
 
 def _succeeded(tables: Tables, expectation: Expectation) -> float:
+    """Return the fewest completed Jobs of any matching CronJob or standalone Job."""
     owners = _jobs_by_owner(tables, expectation).values()
     return float(min(sum(job["outcome"] == COMPLETE for job in jobs) for jobs in owners))
 
 
 def _failed(tables: Tables, expectation: Expectation) -> float:
+    """Return the most failed Jobs of any matching CronJob or standalone Job."""
     return float(max(sum(map(has_failed, jobs)) for jobs in _jobs_by_owner(tables, expectation).values()))
 
 
 def _completed_after(tables: Tables, expectation: Expectation) -> float:
-    """Infinite where a Job does not complete; one that is under way at the end counts so far, if another completed."""
+    """Return the longest run time of the matching Jobs; inf if one fails or an owner completes none.
+
+    A Job that is still running at the end counts with its time so far.
+    """
     owners = _jobs_by_owner(tables, expectation).values()
     jobs = [job for jobs in owners for job in jobs]
     if not _succeeded(tables, expectation) or any(job["outcome"] not in (COMPLETE, RUNNING, WAITING) for job in jobs):
@@ -538,7 +575,7 @@ def _completed_after(tables: Tables, expectation: Expectation) -> float:
 
 
 def _assumed_run_s(tables: Tables, expectation: Expectation) -> dict[str, float]:
-    """The assumed run times that a measure of Jobs depends on; skipped runs do only with concurrencyPolicy Forbid."""
+    """Return the assumed run times that a Job measure depends on. For ``missed``, only ``Forbid`` makes them matter."""
     if expectation.measure in ("succeeded", "failed", "completed_after"):
         run_s = {name: jobs[0]["assumed_run_s"] for name, jobs in _jobs_by_owner(tables, expectation).items() if jobs}
     elif expectation.measure in ("missed", "without_success"):
@@ -553,13 +590,14 @@ def _assumed_run_s(tables: Tables, expectation: Expectation) -> dict[str, float]
 
 
 def _played(tables: Tables, name: str, plane: str) -> Table:
-    """A table of the data plane; LookupError, the scenario's fault, if that was not asked for."""
+    """Return a table of the data plane. Raise LookupError if the Scenario did not ask for that *plane*."""
     if name not in tables:
         raise LookupError(f"needs dataPlane: [{plane}]")
     return tables[name]
 
 
 def _ageing_at_end(tables: Tables) -> Iterator[str]:
+    """Yield the channels whose projection is still falling behind at the end of the run."""
     return (row["channel"] for row in tables["projections"].rows() if row["oldest_s"] and row["to_s"] is None)
 
 
@@ -578,7 +616,7 @@ _STILL = {
     "undetected": "sending traffic to dead endpoints",
 }
 AT_WORST: dict[str, tuple[Sequence[str], Callable[[Tables, Expectation, Sequence[Span], float], float]]] = {
-    # by measure: the kinds of its objects, and its value if one of them fails whenever it may
+    # by measure: the kinds of objects that it covers, and its value if one of them is down whenever it is at risk
     "unavailable": ((SERVICE,), _longer_s),
     "stood_still": ((CHANNEL,), _longer_s),
     "answered": ((PATH,), _fewer_answered),
@@ -588,7 +626,11 @@ AT_WORST: dict[str, tuple[Sequence[str], Callable[[Tables, Expectation, Sequence
 
 
 def _fires(tables: Tables, expectation: Expectation) -> float:
-    """An alert that fires while nothing fails is no news of a failure, and yet it is not one that never fires."""
+    """Return the time from a failure until a matching alert fires; inf if it does not.
+
+    For an upper bound this is the worst of all failures, otherwise the soonest. An alert that also fires without a
+    failure never signals one, yet it violates "never fires", so it counts as 0 there.
+    """
     rules, is_upper_bound = _matching(tables["alert_rules"], "alert", expectation), _is_upper_bound(expectation)
     if not is_upper_bound and any(row["verdict"] in (WITHOUT_NEED, ALWAYS) for row in rules):
         return 0.0
@@ -608,18 +650,18 @@ def _fires(tables: Tables, expectation: Expectation) -> float:
 
 
 def _need_causes(expectation: Expectation, bounds_s: Span, alerts: Iterable[Mapping[str, Any]]) -> None:
-    """Raise NotKnown if the causes that *alerts* may have give times, within *bounds_s*, with different verdicts."""
-    if not (guessed := next((row for row in alerts if row["other_causes"]), None)):
+    """Raise NotMeasurable if the outcome depends on which failure caused an alert. *bounds_s* spans the options."""
+    if not (ambiguous := next((row for row in alerts if row["other_causes"]), None)):
         return
-    least_s, most_s = bounds_s
-    is_between = isinstance(expectation.value, int | float) and least_s < expectation.value < most_s
-    if is_between or expectation.holds(least_s) != expectation.holds(most_s):
-        causes = f"the {guessed['failure']} or to the {guessed['other_causes'][-1]}"
-        raise NotKnown(f"{guessed['alert']} may be due to {causes}; simulate them in separate Scenarios")
+    min_s, max_s = bounds_s
+    is_between = isinstance(expectation.value, int | float) and min_s < expectation.value < max_s
+    if is_between or expectation.holds(min_s) != expectation.holds(max_s):
+        causes = f"the {ambiguous['failure']} or to the {ambiguous['other_causes'][-1]}"
+        raise NotKnown(f"{ambiguous['alert']} may be due to {causes}; simulate them in separate Scenarios")
 
 
 def _if_sure(delay_s: float, tables: Tables, *doubts: str) -> float:
-    """*delay_s*; NotKnown where it is a time, and a failure has one of these *doubts*."""
+    """Return *delay_s*. Raise NotMeasurable if it is finite and a failure has text in one of the columns *doubts*."""
     doubt = next((text for name in doubts for text in tables["alert_failures"].columns[name] if text), "")
     if doubt and math.isfinite(delay_s):
         raise NotKnown(doubt)
@@ -627,12 +669,15 @@ def _if_sure(delay_s: float, tables: Tables, *doubts: str) -> float:
 
 
 def _missed_s(silent: Iterable[Mapping[str, Any]]) -> set[float]:
-    """The beginnings of the failures that one of the *silent* rules misses, or fires for once it is corrected."""
+    """Return the start times of the failures that a *silent* rule misses, or would catch once corrected."""
     return {row["from_s"] for row in silent if row["cause"] in MISSES or row["corrected_after_s"] is not None}
 
 
 def _notified(tables: Tables, expectation: Expectation) -> float:
-    """A failure of which no receiver is notified counts for every receiver, unless it does no harm."""
+    """Return the time from a failure until a matching receiver is notified.
+
+    A harmful failure of which nobody is notified counts as inf for every receiver.
+    """
     alerts, silent = list(tables["alerts"].rows()), list(tables["silent_rules"].rows())
     if unknown := next((row for row in alerts if row["notifications"] is None), None):
         raise NotKnown(unknown["why_not"])
@@ -650,7 +695,7 @@ def _notified(tables: Tables, expectation: Expectation) -> float:
 
 
 def _notified_bounds_s(tables: Tables, routed: Sequence[Mapping[str, Any]], missed_s: set[float]) -> Span:
-    """The bounds of ``_notified`` for a receiver with the alerts *routed*, whichever failure each alert is due to."""
+    """Bound the notification delay of a receiver with the *routed* alerts, over all their possible causes."""
     alerts = [row for row in tables["alerts"].rows() if row["failure"]]
     sent = [row for row in alerts if row["notified_after_s"] is not None]
     key = itemgetter("from_s", "labels", "fires_after_s")
@@ -665,7 +710,7 @@ def _notified_bounds_s(tables: Tables, routed: Sequence[Mapping[str, Any]], miss
 
 
 def _soonest_s(alerts: Iterable[Mapping[str, Any]], column: str, silent: Iterable[Mapping[str, Any]]) -> float:
-    """The least time in *column*; NotKnown where there is none and one of the *silent* rules is about to fire."""
+    """Return the shortest time in *column*. Raise NotMeasurable if there is none but a *silent* rule is pending."""
     soonest_s = min((row[column] for row in alerts if row[column] is not None), default=math.inf)
     if math.isinf(soonest_s) and (pending := [row["alert"] for row in silent if row["cause"] == PENDING]):
         raise NotKnown(f"{pending[0]} is still pending at the end of the run; increase the horizon")
@@ -673,12 +718,12 @@ def _soonest_s(alerts: Iterable[Mapping[str, Any]], column: str, silent: Iterabl
 
 
 def _is_upper_bound(expectation: Expectation) -> bool:
-    """Whether *expectation* asks that something happens in time, or at all."""
+    """Return True if *expectation* requires something to happen in time, or at all."""
     return not expectation.holds(math.inf) and expectation.comparison in ("<", "<=", "!=")
 
 
 def _longest_delay_s(alerts: Iterable[Mapping[str, Any]], column: str) -> float:
-    """Of the failures that *alerts* are due to, the longest time until the first has a value in *column*."""
+    """Return the longest time from any failure until the first of its *alerts* has a value in *column*."""
     delays_s = defaultdict[float, float](lambda: math.inf)
     for row in (row for row in alerts if row["failure"]):
         delays_s[row["from_s"]] = min(delays_s[row["from_s"]], math.inf if row[column] is None else row[column])

@@ -1,4 +1,4 @@
-"""What ingress-nginx does to the requests of a derived path, by its defaults and the annotations of the Ingress."""
+"""Translate the defaults of ingress-nginx and the annotations of an Ingress into timeouts, retries and rate limits."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -13,7 +13,7 @@ from gxsim.util.kernels.upstream import ERROR, HTTP_500, HTTP_503, NON_IDEMPOTEN
 from gxsim.util.units import listed
 
 # NewDefault in ingress-nginx internal/ingress/controller/config/config.go, and defBurst in
-# internal/ingress/annotations/ratelimit/main.go. They also hold where a value is no whole number (GetIntAnnotation).
+# internal/ingress/annotations/ratelimit/main.go. They also apply if a value is not an integer (GetIntAnnotation).
 DEFAULTS = {
     names.CONNECT_TIMEOUT: 5,
     names.READ_TIMEOUT: 60,
@@ -24,7 +24,8 @@ DEFAULTS = {
     names.BURST_MULTIPLIER: 5,
 }
 DEFAULT_CONDITIONS = "error timeout"
-# The conditions that a pod of gxsim can meet: it answers 500 where a call of its own fails, and 503 where it is full.
+# The proxy_next_upstream conditions that can occur. A simulated pod returns 500 if one of its calls fails, and 503 if
+# it is overloaded.
 PLAYED = {
     "error": ERROR,
     "timeout": TIMEOUT,
@@ -34,19 +35,22 @@ PLAYED = {
 }
 OF_STATION = (names.NEXT_UPSTREAM, names.TRIES, names.TRY_FOR, names.READ_TIMEOUT, names.SERVICE_UPSTREAM)
 TRUE = ("1", "t", "T", "true", "True", "TRUE")  # strconv.ParseBool
-MOST_BURST, MOST_ATTEMPTS = 1_000_000_000, 100  # the bounds of these fields
+MOST_BURST, MOST_ATTEMPTS = 1_000_000_000, 100  # the limits of these Model fields
 WHOLE_NUMBER = re.compile("[0-9]{1,9}")
 
 
 class Proxy:
-    """How the proxy of *entry* limits and forwards requests; *is_shared* where other Services call its backend, too."""
+    """How the ingress controller of *entry* limits and forwards requests.
+
+    *is_shared* means that other Services call the same backend.
+    """
 
     def __init__(self, entry: Entry, *, is_shared: bool):
         self.entry, self.is_shared, self.is_nginx = entry, is_shared, entry.product == "nginx"
         self.ingress = entry.route.name if entry.route else ""
         self.annotations = dict(entry.route.annotations) if entry.route else {}
         is_ingress_nginx = self.is_nginx and entry.route is not None and entry.route.controller != F5_CONTROLLER
-        # A canary gets these from the Ingress beside which it stands ("Canary" in annotations.md).
+        # A canary inherits these from its main Ingress ("Canary" in annotations.md).
         is_read = is_ingress_nginx and self.annotations.get(_key(names.CANARY)) not in TRUE
         self.values: Mapping[str, str] = {
             name: self.annotations[_key(name)] for name in names.NAMES if is_read and _key(name) in self.annotations
@@ -58,7 +62,10 @@ class Proxy:
         self.calls_service = self.values.get(names.SERVICE_UPSTREAM) in TRUE
 
     def applied_to_path(self, path: Path, *, client_address: bool | None) -> Path:
-        """*path* with the connect timeout and the rate limits; *client_address* is as in a rate limit."""
+        """Return *path* with the proxy's connect timeout and rate limits.
+
+        *client_address* says whether the proxy sees the clients' own addresses; None leaves that to the traffic policy.
+        """
         if not self.is_nginx:
             return path
         limits = []
@@ -78,7 +85,7 @@ class Proxy:
         return replace(path, connect_timeout_s=float(self._positive(names.CONNECT_TIMEOUT)), rate_limits=tuple(limits))
 
     def applied_to_station(self, station: Station) -> Station:
-        """*station* of the backend with the way in which the proxy calls it, which is that of all its callers."""
+        """Return the backend's *station* with the proxy's retry policy, which then applies to all its callers."""
         source = f"{self.entry.proxy} calls its {'Service' if self.calls_service else 'pods'}"
         if self.is_shared:
             return replace(
@@ -86,8 +93,8 @@ class Proxy:
             )
         read_timeout_s = float(self._positive(names.READ_TIMEOUT))
         if self.calls_service:
-            # The documentation says that nothing is retried, but balance() in balancer.lua allows a further try
-            # whatever the peer is. It goes to the cluster IP again, for which kube-proxy picks a pod anew.
+            # The documentation says that nothing is retried, but balance() in balancer.lua allows another try for any
+            # peer. It goes to the cluster IP again, and kube-proxy picks a pod afresh.
             retries = CallRetries(
                 attempts=min(self.tries - 1, MOST_ATTEMPTS) if self.tries else MOST_ATTEMPTS,
                 timeout_s=read_timeout_s,
@@ -107,15 +114,18 @@ class Proxy:
         return replace(station, upstream=upstream)
 
     def notes(self, *, has_station: bool) -> Iterator[Note]:
-        """The tries that are assumed, and the annotations that are not followed; the Model perhaps *has_station*."""
+        """Yield notes on assumed retries and ignored annotations.
+
+        *has_station* means that the Model configures the backend.
+        """
         service = self.entry.service
         if self.tries != 1 and not has_station:
-            stated = (
+            origin = (
                 f"configured in Ingress {self.ingress}"
                 if names.TRIES in self.values
                 else "the default of ingress-nginx"
             )
-            yield _note(ASSUMED, f"a proxy tries {self.tries or 'all'} pods of {service}", stated)
+            yield _note(ASSUMED, f"a proxy tries {self.tries or 'all'} pods of {service}", origin)
         elif self.is_nginx and self.is_shared and not has_station:
             yield _note(ASSUMED, f"a proxy tries one pod of {service}", "other Services also call it")
         for name, value in self.values.items():
@@ -130,26 +140,28 @@ class Proxy:
                 yield _note(NOT_MODELLED, f"{listed(left_out, 4)} of Ingress {self.ingress}", why)
 
     def _left_out_of_station(self, *, has_station: bool) -> tuple[list[str], str]:
-        """The annotations and conditions that the station of the backend does not follow, and why."""
-        stated = [name for name in OF_STATION if name in self.values]
+        """Return the annotations or retry conditions that the backend's station does not simulate, and why."""
+        configured = [name for name in OF_STATION if name in self.values]
         if has_station:
-            return stated, f"the Model configures the station of {self.entry.service}"
+            return configured, f"the Model configures the station of {self.entry.service}"
         if self.is_shared:
-            stated = [name for name in stated if name != names.SERVICE_UPSTREAM]
-            return stated, f"other Services also call {self.entry.service}, and all callers share one setting"
+            configured = [name for name in configured if name != names.SERVICE_UPSTREAM]
+            return configured, f"other Services also call {self.entry.service}, and all callers share one setting"
         if self.tries == 1:
             return [], ""
         if self.calls_service and (self._number(names.TRY_FOR) or not {ERROR, TIMEOUT} <= set(self.next_upstream)):
-            stated = [name for name in stated if name in (names.NEXT_UPSTREAM, names.TRY_FOR)]
-            return stated, "with service-upstream every error and timeout is retried"
-        unplayed = [word for word in self.conditions if word not in PLAYED]
-        return unplayed, f"in {names.NEXT_UPSTREAM}; failing pods are assumed to return 500 or 503"
+            configured = [name for name in configured if name in (names.NEXT_UPSTREAM, names.TRY_FOR)]
+            return configured, "with service-upstream every error and timeout is retried"
+        unsupported = [word for word in self.conditions if word not in PLAYED]
+        return unsupported, f"in {names.NEXT_UPSTREAM}; failing pods are assumed to return 500 or 503"
 
     def _number(self, name: str) -> int:
+        """Return the annotation *name* as an integer, or its default if it is missing or malformed."""
         value = self.values.get(name, "")
         return int(value) if WHOLE_NUMBER.fullmatch(value) else DEFAULTS[name]
 
     def _positive(self, name: str) -> int:
+        """Return the annotation *name* as an integer, using its default for 0 as well."""
         return self._number(name) or DEFAULTS[name]
 
 

@@ -1,4 +1,4 @@
-"""What happens to every write to the ledgers of a scenario, from the command to its projection."""
+"""``gxsim ledger``: follow each write to a Hyperledger Fabric channel from its command to its projection."""
 
 from __future__ import annotations
 
@@ -31,16 +31,16 @@ from gxsim.simulation.results.ranges import Figures
 from gxsim.simulation.results.scope import Scope, scope_of
 from gxsim.traffic.results.request_ranges import channel_figures
 
-MEASURED_S = 60.0  # of the run without faults that shows what a channel has to work with
+MEASURED_S = 60.0  # length of the baseline run that determines a channel's resources for a fit
 NO_ORDERER = "the input has no orderer of its ledgers; add the Fabric manifests"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LedgerAnswer(Answer):
-    """The tables of ``result`` that are about ledgers; *saturation* is the one with the rates that were tried.
+    """The result of ``ledger``: the ledger tables of ``result``, and the load test in ``saturation``.
 
-    Of several ``runs`` they are those of the first, and ``ranges`` has the figures of all. ``fit`` is what
-    was taken from a Caliper report.
+    With several ``runs``, these describe the first, and ``ranges`` covers all. ``fit`` holds the costs fitted to a
+    Caliper report.
     """
 
     result: Result
@@ -51,16 +51,16 @@ class LedgerAnswer(Answer):
 
     @property
     def beginning(self) -> Beginning | None:
-        """That of ``result``."""
+        """The summary of the input."""
         return self.result.beginning
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        about = {name: table for name, table in self.result.tables.items() if name.startswith("ledger")}
+        ledger_tables = {name: table for name, table in self.result.tables.items() if name.startswith("ledger")}
         by_graph = {name: self.result.tables[name] for name in ("failing", "health")}
         ranges = {} if self.ranges is None else by_name(self.ranges)
         fitted = {} if self.fit is None else by_name(*self.fit.tables)
-        return about | {self.saturation.name: self.saturation} | by_graph | ranges | fitted
+        return ledger_tables | {self.saturation.name: self.saturation} | by_graph | ranges | fitted
 
 
 def ledger(
@@ -78,23 +78,51 @@ def ledger(
     progress: Callable[[float], None] | None = None,
     namespace: str = "",
 ) -> LedgerAnswer:
-    """Every write to the ledgers of *case* followed to its projection: latency, stalls, peers, clients, saturation.
+    """Simulate every write to the Model's Hyperledger Fabric channels, and report latency, stalls and saturation.
 
-    *rates* of commands are tried in place of those around the capacity. *resubmission* is what clients send again
-    (``lost``, ``envelope`` or ``anew``), *broadcast* how they reach orderers (``gateway`` or ``persistent``); as the
-    model says where they are empty. With *waits_for_commit* each submitter does so, whatever the model says. Further
-    *runs* have the seeds after *seed*, and give the table ``ranges``; *progress* gets the share of them that is done.
-    With *namespace* the answer is about the channels with a part in it: clients, peers or orderers.
+    Parameters
+    ----------
+    case : Case, str, Path or sequence of paths
+        The cluster, a Model with ``ledgers``, and optionally a Scenario.
+    rates : float or sequence of float, optional
+        Command rates per second to test for saturation. By default they lie around the channel's capacity.
+    resubmission : {"lost", "envelope", "anew"}, optional
+        What clients resubmit. By default the Model decides.
+    broadcast : {"gateway", "persistent"}, optional
+        How clients reach the orderers. By default the Model decides.
+    waits_for_commit : bool, default False
+        Make each submitter wait for its commit, whatever the Model says.
+    fit : str or Path, optional
+        A Hyperledger Caliper report to which the peers' costs are fitted before the run.
+    fit_round, fit_channel : str, optional
+        The round of that report, and the channel to fit.
+    seed, runs : int, optional
+        The random seed, and the number of runs. More than one run adds the table ``ranges``.
+    progress : callable, optional
+        Called with the fraction of runs that is done.
+    namespace : str, optional
+        Report only the channels with clients, peers or orderers in this namespace.
 
-    *fit* is a report of Hyperledger Caliper, to which the costs of a channel's peers are fitted before the run;
-    *fit_round* and *fit_channel* choose its round and the channel. Raises ScenarioError where no ledger is described or
-    runs, and for a report that says nothing of commits.
+    Returns
+    -------
+    LedgerAnswer
+
+    Raises
+    ------
+    ScenarioError
+        If no ledger is configured or running, or the Caliper report has no commits.
+
+    Examples
+    --------
+    >>> result = gxsim.ledger("gx/link-slow")
+    >>> result.tables["ledger_clients"].columns["channel"]
+    ['mainnet']
     """
     for rate in items_of(rates):
         check_commands(rate, DURATION_S)
     if fit is None and (fit_round or fit_channel):
-        chosen = Argument("fit_round" if fit_round else "fit_channel")
-        raise ScenarioError(chosen, "only applies when fitting a Caliper report; add ", Argument("fit", "REPORT"))
+        argument = Argument("fit_round" if fit_round else "fit_channel")
+        raise ScenarioError(argument, "only applies when fitting a Caliper report; add ", Argument("fit", "REPORT"))
     report = None if fit is None else read_report(fit)
     case = load(case)
     _check("resubmission", resubmission, (LOST, ENVELOPE, ANEW))
@@ -121,8 +149,8 @@ def ledger(
     if report is not None:
         case, fitted = _fitted(case, name, report, round_name=fit_round, channel_name=fit_channel)
         scope.check_has_any(CHANNEL, [fitted.channel])
-    once = partial(_run, case, name, scope=scope)
-    result, ranges = first_with_ranges(once, _figures, seed=case.scenario.seed, runs=runs, progress=progress)
+    simulate_once = partial(_run, case, name, scope=scope)
+    result, ranges = first_with_ranges(simulate_once, _figures, seed=case.scenario.seed, runs=runs, progress=progress)
     result = replace(result, beginning=result.beginning and result.beginning.of_runs(runs, result.seed, "ledger"))
     saturation = result.tables["ledger_saturation"]
     if rates:
@@ -131,25 +159,26 @@ def ledger(
 
 
 def _fitted(case: Case, name: str, report: CaliperReport, *, round_name: str, channel_name: str) -> tuple[Case, Fit]:
-    """*case* with the ``costs.scale`` that follows from *report*, which was measured without the scenario's faults."""
+    """Fit a channel's ``costs.scale`` to *report* on a run without faults. Return the updated Case and the fit."""
     case.check_names(*case.scenario.data_plane)
     with case.located():
-        future = next(play(case, (), [Loss(faults=(), horizon_s=MEASURED_S)]))
-        histories, _ = consensus_tables(case, future.timeline, future.streams)
-        measured = list(channels(case, RunTables(case, future.timeline).health, histories, future.streams))
+        run = next(play(case, (), [Loss(faults=(), horizon_s=MEASURED_S)]))
+        histories, _ = consensus_tables(case, run.timeline, run.streams)
+        measured = list(channels(case, RunTables(case, run.timeline).health, histories, run.streams))
     if not measured:
         raise ScenarioError(name, NO_ORDERER)
     fit = fit_report(report, measured, case.model, round_name=round_name, channel_name=channel_name)
     ledgers = tuple(
-        replace(one, costs=replace(one.costs, scale=fit.costs.scale))
-        if one.name == fit.channel and fit.costs.scale
-        else one
-        for one in case.model.ledgers
+        replace(ledger, costs=replace(ledger.costs, scale=fit.costs.scale))
+        if ledger.name == fit.channel and fit.costs.scale
+        else ledger
+        for ledger in case.model.ledgers
     )
     return replace(case, model=replace(case.model, ledgers=ledgers)), fit
 
 
 def _run(case: Case, name: str, seed: int | None, *, scope: Scope, progress: Callable[[float], None] | None) -> Result:
+    """Simulate one *seed* and keep the channels in *scope*. *name* identifies the input in errors."""
     result = simulate(case, seed=seed)
     ledgers = tuple(series for series in result.ledgers if scope.has(series.name, CHANNEL))
     if not ledgers:

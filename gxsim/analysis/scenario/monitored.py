@@ -1,4 +1,4 @@
-"""A future as monitoring reads it."""
+"""Package a simulation as the input of the monitoring simulation."""
 
 from collections import ChainMap
 from dataclasses import replace
@@ -14,31 +14,31 @@ from gxsim.monitoring.base.run import Run
 from gxsim.monitoring.config.monitoring_setup import is_read_for_alerts
 
 
-def monitored_run(start: Case | Start, loss: Loss | None = None) -> Run:
-    """The run of *start* under *loss*, or else under the faults of its scenario, with its data plane."""
+def monitored_run(start: Case | Start, spec: Loss | None = None) -> Run:
+    """Simulate *spec*, or else the Scenario's own faults, including the data plane, for monitoring to scrape."""
     case = start.case if isinstance(start, Start) else start
-    loss = loss or Loss(faults=case.scenario.faults, horizon_s=case.scenario.horizon_s)
-    future = next(play(start, (), [loss]))
-    tables = RunTables(case, future.timeline)
-    return run_of(case, tables, data_plane.play(case, tables.health, future.streams, with_answers=False))
+    spec = spec or Loss(faults=case.scenario.faults, horizon_s=case.scenario.horizon_s)
+    run = next(play(start, (), [spec]))
+    tables = RunTables(case, run.timeline)
+    return run_of(case, tables, data_plane.play(case, tables.health, run.streams, with_answers=False))
 
 
 def monitored_beginning(start: Start, setup: MonitoringSetup) -> Beginning:
-    """The beginning of *start*, without the notes that other commands have on what only its *setup* reads."""
+    """Summarise the input without the "not modelled" notes on objects that the monitoring *setup* does read."""
     case = start.case
-    unmodelled = tuple(one for one in case.cluster.unmodelled if not is_read_for_alerts(one.note))
+    unmodelled = tuple(obj for obj in case.cluster.unmodelled if not is_read_for_alerts(obj.note))
     notes = tuple(note for note in case.notes if not (is_read_for_alerts(note) or note in setup.overruled))
     return beginning(replace(case, cluster=replace(case.cluster, unmodelled=unmodelled), notes=notes), start.state)
 
 
-def run_of(case: Case, tables: RunTables, played: data_plane.Played) -> Run:
-    """The run of *case* that has these *tables*, with what was *played* over it."""
-    all_tables = ChainMap(by_name(*played.tables), tables)  # type: ignore[arg-type]  # only read
+def run_of(case: Case, tables: RunTables, results: data_plane.Played) -> Run:
+    """Combine a run's *tables* and its data plane *results* into the input of the monitoring simulation."""
+    all_tables = ChainMap(by_name(*results.tables), tables)  # type: ignore[arg-type]  # never written to
     return Run(
         case=case,
         health=tables.health,
         tables=all_tables,
-        histories=played.histories,
-        traffic=played.traffic,
-        ledgers=played.ledgers,
+        histories=results.histories,
+        traffic=results.traffic,
+        ledgers=results.ledgers,
     )

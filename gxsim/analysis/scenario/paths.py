@@ -1,4 +1,4 @@
-"""What users feel of a scenario, request by request."""
+"""Simulate user requests during a Scenario. ``run.paths`` adds advice to this to make ``gxsim paths``."""
 
 from __future__ import annotations
 
@@ -42,9 +42,9 @@ DELAYS = ("distance", "links")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PathsAnswer(Answer):
-    """``tables`` about the requests of the scenario of ``case``; ``traffic`` is what they were made from.
+    """The result of ``paths``: ``tables`` on the requests, and the ``traffic`` that they were computed from.
 
-    Of several ``runs`` they are those of the first, with the table ``ranges`` of all.
+    With several ``runs``, the tables describe the first, and the table ``ranges`` covers all.
     """
 
     case: Case
@@ -69,24 +69,23 @@ def paths(
     progress: Callable[[float], None] | None = None,
     namespace: str = "",
 ) -> PathsAnswer:
-    """Every request of *case* followed to its end: success, latency by region and phase, bottlenecks.
+    """Simulate every request of *case*, and report success, latency and bottlenecks.
 
-    The arguments are those of ``gxsim.paths``, which adds the advice.
-    Raises ScenarioError.
+    See ``gxsim.paths`` for the parameters.
     """
     case = with_requests(load(case).with_seed(seed), rate)
     case.check_names("traffic")
     scope = scope_of(case, namespace)
     scope.check_has_any(PATH, [path.name for path in case.model.paths if path.share])
-    once = partial(_run, case, scope=scope, delays=delays, load_sweep=load_sweep)
-    first, ranges = first_with_ranges(once, _figures, seed=case.scenario.seed, runs=runs, progress=progress)
+    simulate_once = partial(_run, case, scope=scope, delays=delays, load_sweep=load_sweep)
+    first, ranges = first_with_ranges(simulate_once, _figures, seed=case.scenario.seed, runs=runs, progress=progress)
     tables = first.tables if ranges is None else {**first.tables, **by_name(ranges)}
-    started = first.beginning and first.beginning.of_runs(runs, case.scenario.seed, "paths")
-    return dataclasses.replace(first, tables=tables, beginning=started, runs=runs)
+    summary = first.beginning and first.beginning.of_runs(runs, case.scenario.seed, "paths")
+    return dataclasses.replace(first, tables=tables, beginning=summary, runs=runs)
 
 
-def _figures(answer: PathsAnswer) -> Figures:
-    return path_figures(answer.tables)
+def _figures(result: PathsAnswer) -> Figures:
+    return path_figures(result.tables)
 
 
 def _run(
@@ -98,12 +97,12 @@ def _run(
     load_sweep: bool,
     progress: Callable[[float], None] | None,
 ) -> PathsAnswer:
-    """The first run, or a further one with its *seed*; that plays only what its figures need."""
+    """Simulate the first run (*seed* None), or an extra one, which skips what the table ``ranges`` does not need."""
     case, names = case.with_seed(seed), DELAYS if delays == "both" else (delays,)
     if seed is not None:
         names, load_sweep = names[:1], False
     models = {name: _with_delays(case.model, name) for name in names}
-    # Only the cluster is played here: the requests follow, and expectations about other data planes have no tables.
+    # Simulate only the cluster here. Requests follow below, and expectations would lack their data plane tables.
     scenario = dataclasses.replace(case.scenario, data_plane=(), expect=())
     result = simulate(dataclasses.replace(case, scenario=scenario))
     timeline, runs = result.timeline, dict[str, Traffic]()
@@ -118,10 +117,10 @@ def _run(
                 clock_s=case.scenario.clock_s,
                 progress=_part(progress, len(runs), len(models), timeline.horizon_s),
             )
-    whole, runs = runs[names[0]], {name: _of_scope(one, scope) for name, one in runs.items()}
+    unscoped, runs = runs[names[0]], {name: _of_scope(run, scope) for name, run in runs.items()}
     traffic = runs[names[0]]
     scope = dataclasses.replace(scope, visited={stop.name for stop in traffic.plan.visited_stops})
-    tables = tables_of(whole, result.state, shown=traffic)
+    tables = tables_of(unscoped, result.state, shown=traffic)
     tables += [result.tables[name] for name in ("connections", "scalings") if len(result.tables.get(name, ()))]
     tables += [result.tables["failing"], result.tables["health"], *bridged_tables(traffic, health)]
     failures = Failures(traffic)
@@ -130,7 +129,7 @@ def _run(
     if len(runs) > 1:
         tables.append(compared_table(runs))
     if load_sweep:
-        tables.append(sweep_load(timeline, result.seed, whole))
+        tables.append(sweep_load(timeline, result.seed, unscoped))
     return PathsAnswer(
         case=case,
         tables=scope.tables(by_name(*tables)),
@@ -144,29 +143,30 @@ def _run(
 
 
 def _of_scope(traffic: Traffic, scope: Scope) -> Traffic:
-    """*traffic* with the paths that count."""
+    """Limit *traffic* to the request paths in *scope*."""
     numbers = [number for number, route in enumerate(traffic.plan.routes) if scope.has(route.path.name, PATH)]
     return traffic if len(numbers) == len(traffic.plan.routes) else traffic.of_routes(numbers)
 
 
 def sweep_load(timeline: Timeline, seed: int, traffic: Traffic) -> Table:
-    """Latency as the load of *traffic*'s plan grows up to saturation, on the cluster before anything goes wrong."""
+    """Tabulate latency as the load grows to saturation, on the cluster as it is before the first fault."""
     capacity = capacity_of(traffic)
     rate = float(capacity.saturation_rate[capacity.bottleneck])
     later = np.flatnonzero(traffic.slots.phase != traffic.slots.phase[0])
-    calm_s = float(traffic.slots.edges_s[later[0]]) if len(later) else traffic.horizon_s
-    curve = load_curve(traffic.plan.model, timeline, seed, rate=capacity.rate, saturation_rate=rate, calm_s=calm_s)
+    baseline_s = float(traffic.slots.edges_s[later[0]]) if len(later) else traffic.horizon_s
+    curve = load_curve(traffic.plan.model, timeline, seed, rate=capacity.rate, saturation_rate=rate, calm_s=baseline_s)
     return sweep_table(curve, rate)
 
 
 def _part(
     progress: Callable[[float], None] | None, done: int, runs: int, horizon_s: float
 ) -> Callable[[float], None] | None:
+    """Adapt *progress* to take simulated seconds of one of *runs* runs, of which *done* have finished."""
     return None if progress is None else lambda now_s: progress((done + now_s / horizon_s) / runs)
 
 
 def _with_delays(model: Model, delays: str) -> Model:
-    """*model* with delays between nodes by *delays*; as it is where that is empty."""
+    """Return *model* with node delays taken from ``distance`` or ``links``. An empty *delays* changes nothing."""
     if not delays:
         return model
     if delays not in DELAYS:

@@ -1,4 +1,4 @@
-"""What the consensus groups of a case can survive, and how fast they are, before anything goes wrong."""
+"""``gxsim quorum``: the failure tolerance and latency of each consensus group, without any fault."""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -38,12 +38,12 @@ from gxsim.util.kernels.pairs import ByGroups
 from gxsim.util.rng import Streams
 
 ROUND_TRIPS_S = {"1ms": 0.001, "5ms": 0.005}
-TRIALS = 20_000  # the 99 % quantile from 200 of them
+TRIALS = 20_000  # 200 of these lie beyond the 99th percentile
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QuorumAnswer(Answer):
-    """``tables`` about the consensus groups of ``case`` when its clock starts."""
+    """The result of ``quorum``: ``tables`` on the consensus groups at time 0."""
 
     case: Case
     tables: Mapping[str, Table] = field()
@@ -51,10 +51,34 @@ class QuorumAnswer(Answer):
 
 
 def quorum(case: Input, *, seed: int | None = None, namespace: str = "") -> QuorumAnswer:
-    """What each consensus group of *case* may lose, how long a failover takes, and what distance costs a write.
+    """Report the failures that each consensus group tolerates, its failover time and its commit latency.
 
-    Nothing has gone wrong yet. With *namespace* only groups with members in it count, and those of nodes or of the
-    control plane. Raises ScenarioError where there is no group.
+    The groups are those of the Model, and datastores that are recognised by their images. No fault is injected.
+
+    Parameters
+    ----------
+    case : Case, str, Path or sequence of paths
+        The cluster, optionally with a Model.
+    seed : int, optional
+        The random seed for placement and elections.
+    namespace : str, optional
+        Report only the groups with members in this namespace, and cluster-wide ones such as etcd.
+
+    Returns
+    -------
+    QuorumAnswer
+        Its table ``consensus_groups`` has one row per group.
+
+    Raises
+    ------
+    ScenarioError
+        If the cluster has no consensus group.
+
+    Examples
+    --------
+    >>> groups = gxsim.quorum("gx/node-loss").tables["consensus_groups"]
+    >>> {row["group"]: row["tolerates_members"] for row in groups.rows()}
+    {'orderers': 2, 'etcd': 1}
     """
     case = case_of(case).with_seed(seed)
     case.check_names()
@@ -74,13 +98,13 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "") -> Quor
     with case.located():
         failovers = failover_table(groups, delays_by_region(case.model.network, state.nodes), streams, trials=TRIALS)
         tables = by_name(*answers(case, state, groups, streams, detected), failovers)
-    at_first = beginning(case, state)
+    summary = beginning(case, state)
     if Refusals(timeline):
-        own = health.own.voter_links
-        refused = [one for links in own.values() for one in links.refused()]
-        tables |= by_name(refusal_table({CONSENSUS: refused}, math.inf, case.file_names))
-        at_first = at_first.with_notes(note for group, links in own.items() for note in links.notes(group.key))
-    return QuorumAnswer(case=case, tables=scope.tables(tables), beginning=at_first)
+        voter_links = health.own.voter_links
+        denied = [connection for links in voter_links.values() for connection in links.refused()]
+        tables |= by_name(refusal_table({CONSENSUS: denied}, math.inf, case.file_names))
+        summary = summary.with_notes(note for group, links in voter_links.items() for note in links.notes(group.key))
+    return QuorumAnswer(case=case, tables=scope.tables(tables), beginning=summary)
 
 
 def _detect_groups(health: Health) -> Iterator[DetectedGroup]:
@@ -109,7 +133,7 @@ def _detect_groups(health: Health) -> Iterator[DetectedGroup]:
 def answers(
     case: Case, state: ClusterState, groups: Sequence[Members], streams: Streams, detected: Sequence[DetectedGroup] = ()
 ) -> list[Table]:
-    """What does not depend on what goes wrong: tables about *groups* as they are placed when the clock starts."""
+    """Build the tables that depend only on where the members of *groups* run at time 0."""
     delays_s = delays_by_region(case.model.network, state.nodes)
     has_network = case.model.network is not None
     return [
@@ -121,7 +145,7 @@ def answers(
 
 
 def _networks(network: Network | None, state: ClusterState, delays_s: ByGroups) -> dict[str, ByGroups]:
-    """(nodes, nodes) delays of the model, of a few milliseconds, and of the other figure that the model has."""
+    """Return the node delays to compare, by name: the Model's, fixed round trips, and its other delay source."""
     same_s = network.same_node_delay_s if network else 0.0
     networks = {MODELLED: delays_s}
     for name, trip_s in ROUND_TRIPS_S.items():

@@ -1,4 +1,4 @@
-"""What each consensus group of a model can survive and how fast it is, as placed when the clock starts."""
+"""Tables on the failure tolerance, commit latency and failover time of consensus groups, as placed at time 0."""
 
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
@@ -21,7 +21,7 @@ from gxsim.util.rng import Streams
 MOST_LISTED = 10  # 1 024 subsets
 MODELLED = "as modelled"
 NO_DELAY = " and no delay between nodes"
-COMPARED = 500  # elections of one network among others: the mean is known to 1 %
+COMPARED = 500  # elections per compared network, which gives the mean to 1%
 
 GROUP = Column("group", str, "Name of the consensus group", "Group")
 LEAST_COMMIT = Column(
@@ -132,9 +132,9 @@ def group_table(
     *,
     has_network: bool = True,
 ) -> Table:
-    """One row per group: its timers, members and nodes, what it survives, and how long a write and a failover take.
+    """Tabulate each group's timers, failure tolerance, commit latency and failover time.
 
-    Unless the Model *has_network*, the time of a write is unknown.
+    Commit latency is unknown unless the Model *has_network*: it would reflect only the assumed disk write.
     """
     rows = []
     for members in groups:
@@ -143,7 +143,7 @@ def group_table(
         failovers = _failovers(
             members, profile, between_s, streams, f"consensus/{members.group.name}/failover", trials=TRIALS
         )
-        least_commit_s, most_commit_s = _range(commit_s)
+        min_commit_s, max_commit_s = _range(commit_s)
         is_known = commit_is_known(members, has_network=has_network)
         rows.append(
             {
@@ -152,8 +152,8 @@ def group_table(
                 "heartbeat_s": profile.tick_s * profile.heartbeat_ticks,
                 "election_timeout_s": profile.election_timeout_s,
                 **_tolerance_columns(members.node[0], members.up[0]),
-                "least_commit_s": _if_known(least_commit_s, is_known),
-                "most_commit_s": _if_known(most_commit_s, is_known),
+                "least_commit_s": _if_known(min_commit_s, is_known),
+                "most_commit_s": _if_known(max_commit_s, is_known),
                 "forwarded_s": _if_known(_range(forwarded_s)[1], is_known),
                 "mean_gap_s": failovers.mean_gap_s,
                 "p99_gap_s": failovers.p99_gap_s,
@@ -168,6 +168,7 @@ def group_table(
 
 
 def _tolerance_columns(node: NDArray, up: NDArray) -> dict[str, int]:
+    """Compute the cells on size and failure tolerance from each member's *node* row and whether it is *up*."""
     intact = without_failure(node, up)
     return {
         "members": len(up),
@@ -180,9 +181,9 @@ def _tolerance_columns(node: NDArray, up: NDArray) -> dict[str, int]:
 
 
 def subset_table(groups: Sequence[Members], node_names: Sequence[str], detected: Sequence[DetectedGroup] = ()) -> Table:
-    """One row per group and subset of its members, and per subset of its nodes, as placed when the clock started.
+    """Tabulate the quorum after each combination of member failures, and of node failures.
 
-    Of more than ``MOST_LISTED`` members or nodes the subsets are not listed.
+    Groups with more than ``MAX_SUBSET_MEMBERS`` members or nodes are skipped.
     """
     rows = []
     placements = [(members.group.name, members.names, members.node[0], members.up[0]) for members in groups]
@@ -200,7 +201,7 @@ def subset_table(groups: Sequence[Members], node_names: Sequence[str], detected:
 
 
 def latency_table(groups: Sequence[Members], delays_s: Pairs, *, has_network: bool = True) -> Table:
-    """One row per group and possible leader: a commit through it, and through a follower, with all members up."""
+    """Tabulate the commit latency with each member as leader, for direct and for forwarded writes."""
     rows = []
     for members in groups:
         latencies_s = _commit(profile_of(members.group), _between(members, delays_s), members.up[0])
@@ -220,9 +221,9 @@ def latency_table(groups: Sequence[Members], delays_s: Pairs, *, has_network: bo
 def round_trip_table(
     groups: Sequence[Members], networks: Mapping[str, Pairs], streams: Streams, *, has_network: bool = True
 ) -> Table:
-    """One row per group and network, (nodes, nodes) one-way delays by name: what its round trips make of a write.
+    """Tabulate commit latency and failover time under each of the *networks*, given as one-way node delays.
 
-    Groups of one node, or of one member, have no round trip and are left out.
+    Groups on a single node have no round trip and are left out.
     """
     rows = []
     for members in groups:
@@ -234,15 +235,15 @@ def round_trip_table(
             commit_s, forwarded_s = _commit(profile, between_s, members.up[0])
             stream = f"consensus/{members.group.name}/round trips/{name}"
             failovers = _failovers(members, profile, between_s, streams, stream, trials=COMPARED)
-            least_commit_s, most_commit_s = _range(commit_s)
+            min_commit_s, max_commit_s = _range(commit_s)
             is_known = has_network or name != MODELLED
             rows.append(
                 {
                     "group": members.group.name,
                     "network": name,
                     "round_trip_s": _if_known(float((between_s + between_s.T).max()), is_known),
-                    "least_commit_s": _if_known(least_commit_s, is_known),
-                    "most_commit_s": _if_known(most_commit_s, is_known),
+                    "least_commit_s": _if_known(min_commit_s, is_known),
+                    "most_commit_s": _if_known(max_commit_s, is_known),
                     "forwarded_s": _if_known(_range(forwarded_s)[1], is_known),
                     "mean_gap_s": failovers.mean_gap_s,
                     "more_than_one_term": failovers.more_than_one_term,
@@ -252,10 +253,9 @@ def round_trip_table(
 
 
 def failover_table(groups: Sequence[Members], delays_s: Pairs, streams: Streams, *, trials: int) -> Table:
-    """One row per group and set of timers: how long it is without a leader, and without writes, when it loses its own.
+    """Tabulate the time without a leader, and without writes, after a leader fails, for several sets of timers.
 
-    Each member is the leader that is lost equally often. A group that stands no such loss has inf; one of one member
-    is left out.
+    Times are inf if the group cannot elect another leader. Single-member groups are left out.
     """
     rows = []
     for members in groups:
@@ -281,22 +281,23 @@ def failover_table(groups: Sequence[Members], delays_s: Pairs, streams: Streams,
 
 
 def _if_known(time_s: float, is_known: bool) -> float | None:
-    """*time_s*, or None where it is not known; that nothing is committed (inf) is known without a network."""
+    """Return *time_s*, or None if it is unknown. An infinite time is known even without a network."""
     return time_s if is_known or time_s == np.inf else None
 
 
 def _assumptions(profile: Profile, has_network: bool) -> str:
+    """Describe the assumed disk latency, and the absence of network delays if the Model has none."""
     disk = f"{1000 * profile.persist_s:.3g}ms for a write to disk"
     return disk if has_network else disk + NO_DELAY
 
 
 def _between(members: Members, delays_s: Pairs) -> NDArray:
-    """(members, members) one-way delays as placed when the clock starts."""
+    """Return the matrix of one-way delays between the members at time 0."""
     return among(delays_s, np.maximum(members.node[0], 0))
 
 
 class _Figures(NamedTuple):
-    """What the tables say of many failovers."""
+    """Statistics over many simulated failovers: the write gap, and the time until a new leader is elected."""
 
     mean_gap_s: float
     p99_gap_s: float
@@ -309,22 +310,22 @@ class _Figures(NamedTuple):
 def _failovers(
     members: Members, profile: Profile, between_s: NDArray, streams: Streams, stream: str, *, trials: int
 ) -> _Figures:
-    """Many failovers of a group; each member that runs at the start is the lost leader equally often."""
+    """Simulate *trials* failovers of a group. Each member that is up is the failed leader equally often."""
     up, delays_s = tuple(members.up[0].tolist()), tuple(map(tuple, between_s.tolist()))
-    return _figures(profile, up, delays_s, chance=(streams.seed, streams.replication, stream), trials=trials)
+    return _figures(profile, up, delays_s, stream_key=(streams.seed, streams.replication, stream), trials=trials)
 
 
-@lru_cache(maxsize=1024)  # they do not depend on faults: all runs of one cluster and seed ask for the same
+@lru_cache(maxsize=1024)  # independent of faults, so all runs of a cluster and seed share the result
 def _figures(
     profile: Profile,
     up: tuple[bool, ...],
     delays_s: tuple[tuple[float, ...], ...],
     *,
-    chance: tuple[int, int, str],
+    stream_key: tuple[int, int, str],
     trials: int,
 ) -> _Figures:
-    """The figures of *trials* failovers; *chance* is the seed, the replication and the name of the stream."""
-    seed, replication, stream = chance
+    """Simulate *trials* failovers from hashable arguments. *stream_key* is (seed, replication, stream name)."""
+    seed, replication, stream = stream_key
     leaders, down = np.flatnonzero(up).tolist(), np.flatnonzero(np.logical_not(up)).tolist()
     rng = Streams(seed, replication).take(stream)
     failovers = failover(profile, np.array(delays_s), leaders, rng, down=down, trials=trials)
@@ -339,12 +340,12 @@ def _figures(
 
 
 def _nodes(node: NDArray) -> NDArray:
-    """Rows of the nodes that carry members at the start."""
+    """Return the distinct node rows of the members that are scheduled."""
     return np.unique(node[node >= 0])
 
 
 def _commit(profile: Profile, between_s: NDArray, up: NDArray) -> tuple[NDArray, NDArray]:
-    """(members,) a commit by who leads, and one that the farthest follower forwards; inf for a leader that is down."""
+    """Return the direct and the forwarded commit latency with each member as leader; inf if that member is down."""
     commit_s = commit_latency(
         between_s, up, persist_s=profile.persist_s, leader_writes_first=profile.leader_writes_first
     )
@@ -352,21 +353,22 @@ def _commit(profile: Profile, between_s: NDArray, up: NDArray) -> tuple[NDArray,
 
 
 def _range(commit_s: NDArray) -> tuple[float, float]:
-    """Least and most of those that can lead; inf without one."""
-    some = commit_s[np.isfinite(commit_s)]
-    return (float(some.min()), float(some.max())) if len(some) else (np.inf, np.inf)
+    """Return the minimum and maximum of the finite latencies, or inf twice if there is none."""
+    finite_s = commit_s[np.isfinite(commit_s)]
+    return (float(finite_s.min()), float(finite_s.max())) if len(finite_s) else (np.inf, np.inf)
 
 
 def _quantile(values_s: NDArray, p: float) -> float:
-    """An observed value, so that one of several inf is none."""
+    """Return the quantile *p* without interpolation, which would turn infinite values into NaN."""
     return float(np.quantile(values_s, p, method="higher"))
 
 
 def _subset_rows(what: str, subsets: Subsets, names: Sequence[str], nodes: Sequence[str]) -> list[dict[str, Any]]:
+    """Build one row per subset of failed members or nodes, as *what* specifies."""
     lost, labels = (subsets.lost, names) if what == "members" else (subsets.nodes_lost, nodes)
     return [
         {
-            "lost": ", ".join(label for label, gone in zip(labels, lost[i], strict=True) if gone),
+            "lost": ", ".join(label for label, has_failed in zip(labels, lost[i], strict=True) if has_failed),
             "up": int(subsets.up[i]),
             "quorum": bool(subsets.quorum[i]),
             "tolerates_members": int(subsets.tolerates_members[i]),

@@ -1,4 +1,4 @@
-"""What the network policies of a run refuse, gathered from all parts that make connections."""
+"""Collect the connections that NetworkPolicies deny during a run, from every component that makes connections."""
 
 from __future__ import annotations
 
@@ -32,21 +32,26 @@ if TYPE_CHECKING:
 
 
 def refused_connections(case: Case, health: Health) -> tuple[Table, list[Note]]:
-    """The table ``refused_connections`` of the run of *health*, and notes on what it rests on or lacks."""
+    """Build the table ``refused_connections`` for a run, with notes on its assumptions and gaps."""
     return _gathered(case, health, refused_calls(health))
 
 
 def refused_links(case: Case, health: Health) -> Table:
-    """The same table, which may lack the rows of needs and requests, as these take long to find."""
+    """Build the same table faster, omitting dependencies and requests unless a ledger's outbox needs them."""
     has_outbox = any(ledger.outbox for ledger in health.model.ledgers)
     return _gathered(case, health, refused_calls(health) if has_outbox else ())[0]
 
 
-def _gathered(case: Case, health: Health, of_needs: Iterable[tuple[Dependency, Refused]]) -> tuple[Table, list[Note]]:
-    calls = [(_kind_of(dependency, health.model), one) for dependency, one in of_needs]
-    calls += [(LEDGER, one) for one in _of_channels(health)]
-    calls += [(CONSENSUS, one) for links in health.own.voter_links.values() for one in links.refused()]
-    by_kind: dict[str, Iterable[Refused]] = {kind: [one for own, one in calls if own == kind] for kind in KINDS}
+def _gathered(
+    case: Case, health: Health, denied_calls: Iterable[tuple[Dependency, Refused]]
+) -> tuple[Table, list[Note]]:
+    """Combine the *denied_calls* with the denials of ledgers, consensus groups and monitoring."""
+    calls = [(_kind_of(dependency, health.model), denial) for dependency, denial in denied_calls]
+    calls += [(LEDGER, denial) for denial in _of_channels(health)]
+    calls += [(CONSENSUS, denial) for links in health.own.voter_links.values() for denial in links.refused()]
+    by_kind: dict[str, Iterable[Refused]] = {
+        kind: [denial for call_kind, denial in calls if call_kind == kind] for kind in KINDS
+    }
     notes = [note for group, links in health.own.voter_links.items() for note in links.notes(group.key)]
     try:
         by_kind |= _of_monitoring_pods(case, health)
@@ -57,19 +62,19 @@ def _gathered(case: Case, health: Health, of_needs: Iterable[tuple[Dependency, R
 
 
 def refused_in_monitoring(run: Run, setup: MonitoringSetup) -> Table:
-    """The same table with only the scrapes and notifications of *setup*."""
+    """Build the table ``refused_connections`` with only the scrapes and notifications of *setup*."""
     return refusal_table(_of_monitoring(run, setup), run.timeline.horizon_s, run.case.file_names)
 
 
 def notes_on_doubts(table: Table) -> Iterator[Note]:
-    """A note on each connection of *table* that only may be refused."""
+    """Yield a note for each connection in *table* that may or may not be denied."""
     for row in (row for row in table.rows() if not row["is_certain"]):
         subject = f"whether {row['caller']} may connect to {row['target']} on {row['port']}"
         yield Note(category=UNKNOWN, subject=subject, reason=f"{row['why']}; simulated as allowed")
 
 
 def _kind_of(dependency: Dependency, model: Model) -> str:
-    """The kind of its rows; empty for one whose connections a path, a channel or a group lists more exactly."""
+    """Return the row kind for a denied *dependency*; empty if a path, channel or group reports it more precisely."""
     if dependency.source.kind == PATH:
         return REQUEST
     if dependency.origin == FROM_CHANNELS:
@@ -78,26 +83,28 @@ def _kind_of(dependency: Dependency, model: Model) -> str:
 
 
 def _of_monitoring_pods(case: Case, health: Health) -> dict[str, Iterable[Refused]]:
-    """Nothing unless a workload runs Prometheus or Alertmanager, as only the connections of their pods are judged."""
+    """Return the denied scrapes and notifications by kind, if Prometheus or Alertmanager runs in the cluster."""
     if not any(programs_of(case.cluster, signs) for signs in (PROMETHEUS_SIGNS, ALERTMANAGER_SIGNS)):
         return {}
     from gxsim.monitoring.base.run import Run
     from gxsim.monitoring.config.monitoring_setup import (
-        monitoring_setup,  # start-up time: many clusters have no monitoring
+        monitoring_setup,  # deferred: many clusters have no monitoring
     )
 
     return _of_monitoring(Run(case=case, health=health, tables={}), monitoring_setup(case))
 
 
 def _of_monitoring(run: Run, setup: MonitoringSetup) -> dict[str, Iterable[Refused]]:
-    from gxsim.monitoring.diagnosis.refused_requests import refused_notifications, refused_scrapes  # start-up time
+    # deferred for a faster start-up
+    from gxsim.monitoring.diagnosis.refused_requests import refused_notifications, refused_scrapes
 
     return {SCRAPE: refused_scrapes(run, setup), NOTIFICATION: refused_notifications(run, setup)}
 
 
 def _of_channels(health: Health) -> Iterator[Refused]:
+    """Yield the denied connections between the parts of each ledger channel."""
     for ledger in health.model.ledgers:
-        from gxsim.fabric.links import channel_links  # start-up time: most clusters have no channel
+        from gxsim.fabric.links import channel_links  # deferred: most clusters have no channel
 
         for _, link in channel_links(ledger, health):
             yield from refused_on(health.timeline, health.refusals, link)

@@ -1,19 +1,26 @@
-"""A Model with all that requests need: what it lacks comes from the dependency graph, or is assumed by name."""
+"""Complete a Model so that requests can be simulated, deriving what it lacks from the dependency graph.
+
+Each assumption is recorded as a note. Assumed stations get so many servers that an invented service time never causes a
+request to fail.
+"""
 
 import fnmatch
 import math
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.core.start import started
 from gxsim.analysis.scenario.ingress_nginx import Proxy
 from gxsim.analysis.scenario.request_rates import RATE, Rate, Rates, path_rates, rates_of, scaled
 from gxsim.errors import ScenarioError
+from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
+from gxsim.loader.files.documents import dotted_path
 from gxsim.loader.files.fields import unknown_name
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.loader.objects.ingresses import backends_of
+from gxsim.loader.scenario.references import problems_of_run
 from gxsim.model.base.notes import ABOUT_PATHS, ASSUMED, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.spec.model import Model
@@ -22,49 +29,61 @@ from gxsim.model.spec.users import HealthCheck, Population
 from gxsim.simulation.dependencies.build import graph_of
 from gxsim.simulation.dependencies.derived_paths import Calls
 from gxsim.simulation.dependencies.entry_points import EXPOSED, UNCALLED, Entries, Entry
+from gxsim.traffic.refused_paths import RefusedPath, refused_shares
 from gxsim.util.units import counted, human_duration, listed
 
-# All chosen. The rate is lower in runs that would have more requests; one pod alone is busy for BUSY at most.
-ASSUMED_RATE, MOST_REQUESTS, CLIENTS = 100.0, 500_000, 1_000
-SERVICE_TIME_S, LEAST_SERVERS, BUSY = 0.01, 16, 0.25
+# These defaults are assumptions.
+ASSUMED_RATE = 100.0  # requests per second; lowered for long runs
+MOST_REQUESTS = 500_000
+CLIENTS = 1_000  # distinct user addresses
+SERVICE_TIME_S = 0.01
+LEAST_SERVERS = 16
+BUSY = 0.25  # utilisation of a single pod that takes all the load
 SELECTS_NO_POD = "the Service selects no pod of the input"
-CALM_HORIZON_S = 300.0  # of a run without a Scenario, in which nothing fails
-# Keys of the ConfigMap of ingress-nginx with which it learns the addresses of users (configmap.md there).
+CALM_HORIZON_S = 300.0  # for a run without a Scenario
+# ConfigMap keys that let ingress-nginx see the clients' addresses (configmap.md in its documentation).
 REAL_ADDRESS = ("use-proxy-protocol", "use-forwarded-headers", "enable-real-ip")
 
 
 def with_requests(case: Case, rate: Rate = None) -> Case:
-    """*case* with paths, populations and stations in its Model, and with a note on each thing that is assumed.
+    """Return *case* with the paths, populations and stations that its Model lacks.
 
-    What the Model states holds. Paths are derived where it has none, and for each Service that *rate* names and that
-    begins none. *rate* is as for ``gxsim.paths``. Raises ScenarioError.
+    Configured values are kept. Paths are derived if the Model has none, and for each Service in *rate* that starts no
+    path. See ``gxsim.paths`` for *rate*. Raise ScenarioError if it is invalid or no path can be derived.
     """
-    rates, stated = _with_full_names(rates_of(rate), case), case.model
+    rates, configured = _with_full_names(rates_of(rate), case), case.model
     if not case.cluster.nodes:
         raise ScenarioError("nodes", "the input has no nodes; add some with ", EXAMPLE)
     entries, named = list[Entry](), dict[str, list[int]]()
-    if rates.named or not any(path.share > 0 for path in stated.paths):
+    if rates.named or not any(path.share > 0 for path in configured.paths):
         case, entries, named = _with_paths(case, rates)
-    is_complete = case.model is stated and stated.populations and all(users.edge for users in stated.populations)
+    is_complete = (
+        case.model is configured and configured.populations and all(users.edge for users in configured.populations)
+    )
     if case.document is None and not is_complete:
         case = replace(case, scenario=replace(case.scenario, horizon_s=CALM_HORIZON_S))
-    case = _with_rates(case, rates, named, is_derived=not stated.paths)
-    case = _with_proxies(_with_stations(case), entries, stated)
+    case = _with_rates(case, rates, named, is_derived=not configured.paths)
+    case = _with_proxies(_with_stations(case), entries, configured)
     steps = {step for path in case.model.paths for step in path.steps}
-    used = {f"stations[{n}].step" for n, one in enumerate(stated.stations) if fnmatch.filter(steps, one.step)}
-    return replace(case, notes=tuple(n for n in case.notes if n.category != NO_EFFECT or n.subject not in used))
+    used = {
+        f"stations[{index}].step"
+        for index, station in enumerate(configured.stations)
+        if fnmatch.filter(steps, station.step)
+    }
+    return replace(
+        case, notes=tuple(note for note in case.notes if note.category != NO_EFFECT or note.subject not in used)
+    )
 
 
 # ---- paths -----------------------------------------------------------------------------------------------------------
 
 
 def _with_full_names(rates: Rates, case: Case) -> Rates:
-    """*rates* with ``shop/web`` for ``web``, where no path has that name; raises ScenarioError unless it is unique."""
+    """Qualify Service names in *rates*, as ``shop/web`` for ``web``. Raise ScenarioError if one is ambiguous."""
     named, paths = dict[str, float](), {path.name for path in case.model.paths}
     for name, rate in rates.named.items():
-        keys = [service.key for service in case.cluster.services if service.name == name and name not in paths] or [
-            name
-        ]
+        keys = [service.key for service in case.cluster.services if service.name == name and name not in paths]
+        keys = keys or [name]
         if len(keys) > 1:
             raise ScenarioError(RATE, f"{listed(keys)} are all named {name!r}; use one of these names")
         if keys[0] in named:
@@ -74,21 +93,24 @@ def _with_full_names(rates: Rates, case: Case) -> Rates:
 
 
 def _with_paths(case: Case, rates: Rates) -> tuple[Case, list[Entry], dict[str, list[int]]]:
-    """*case* with the paths that it lacks; their entries; and the numbers of the paths of each name in *rates*."""
+    """Derive the missing paths.
+
+    Return the new Case, their entry points, and the path indices for each name in *rates*.
+    """
     state, _ = started(case, case.placement)
     model, services = case.model, Entries(state, graph_of(state, case.model), backends_of(case.objects))
-    found = {entry.service: entry for entry in services.found()}
-    proxies = {*services.products, *(entry.proxy for entry in found.values()), *(edge.name for edge in model.edges)}
+    detected = {entry.service: entry for entry in services.found()}
+    proxies = {*services.products, *(entry.proxy for entry in detected.values()), *(edge.name for edge in model.edges)}
     has_paths = any(path.share > 0 for path in model.paths)
     has_rest = rates.total is not None or model.populations or not any(rates.named.values())
-    entries = list(found.values()) if has_rest and not has_paths else []
+    entries = list(detected.values()) if has_rest and not has_paths else []
     for name in rates.named:
         if _paths_of(name, model.paths, proxies) or any(entry.service == name for entry in entries):
             continue
         if name not in services.services:
             hint = unknown_name(name, [*services.services, *(path.name for path in model.paths)])
             raise ScenarioError(RATE, f"there is no Service {name!r} with pods; {hint}")
-        entries.append(found.get(name) or Entry(name, "its rate is given"))
+        entries.append(detected.get(name) or Entry(name, "its rate is given"))
     if not entries and not has_paths:
         problem = "the input has no application Service with pods; add Services, or a Model with paths"
         raise ScenarioError("paths", problem)
@@ -98,7 +120,7 @@ def _with_paths(case: Case, rates: Rates) -> tuple[Case, list[Entry], dict[str, 
         derived = [replace(calls.path(entry), share=share) for entry in entries]
         names = {path.name for path in derived}
         model = replace(model, paths=(*(path for path in model.paths if path.name not in names), *derived))
-        idle = [] if has_paths else [service for service in found if service not in names]
+        idle = [] if has_paths else [service for service in detected if service not in names]
         notes = [*_notes_on_entries(services, entries, idle), *_notes_on_calls(derived, calls)]
         case = _with_routes_read(_noted(case, model, notes), services)
     proxies -= {entry.service for entry in entries}
@@ -106,41 +128,48 @@ def _with_paths(case: Case, rates: Rates) -> tuple[Case, list[Entry], dict[str, 
 
 
 def _paths_of(name: str, paths: Sequence[Path], proxies: Collection[str]) -> list[int]:
-    """The numbers of the path *name*, else of the paths on which users call the Service *name* behind any *proxies*."""
+    """Return the indices of the paths called *name*, or else of those that enter that Service after *proxies*."""
     called = [next((step for step in path.steps if step not in proxies), path.steps[-1]) for path in paths]
     by_name = [number for number, path in enumerate(paths) if path.name == name]
     return by_name or [number for number, path in enumerate(paths) if called[number] == name and path.share > 0]
 
 
 def _with_routes_read(case: Case, services: Entries) -> Case:
-    """*case* in which the Ingresses and HTTPRoutes that lead to its Services no longer count as not modelled."""
+    """Stop reporting the Ingresses and HTTPRoutes that lead to *services* as not modelled."""
     routes = (backend for backend in services.backends if backend.service in services.services)
     read = {(route.kind, name) for route in routes for name in (route.name, route.name.partition("/")[2])}
-    followed = [one for one in case.cluster.unmodelled if (one.kind, one.name) in read]
-    followed_notes = [one.note for one in followed]
-    cluster = replace(case.cluster, unmodelled=tuple(one for one in case.cluster.unmodelled if one not in followed))
+    followed = [obj for obj in case.cluster.unmodelled if (obj.kind, obj.name) in read]
+    followed_notes = [obj.note for obj in followed]
+    cluster = replace(case.cluster, unmodelled=tuple(obj for obj in case.cluster.unmodelled if obj not in followed))
     return replace(case, cluster=cluster, notes=tuple(note for note in case.notes if note not in followed_notes))
 
 
 def _notes_on_entries(services: Entries, entries: Sequence[Entry], idle: Sequence[str]) -> Iterator[Note]:
-    alike = defaultdict[str, list[str]](list)
+    """Yield the assumptions on where users enter. *idle* names the entry Services that get no requests."""
+    by_reason = defaultdict[str, list[str]](list)
     for entry in entries:
-        alike[f"{entry.why}, through {entry.proxy}" if entry.proxy else entry.why].append(entry.service)
-    for why, names in alike.items():
+        by_reason[f"{entry.why}, through {entry.proxy}" if entry.proxy else entry.why].append(entry.service)
+    for why, names in by_reason.items():
         yield _assumed(f"users call {listed(names, 3)}", why, first=why == UNCALLED)
     if idle:
         yield _assumed(f"no user calls {listed(idle, 3)}", "add a total --rate", first=True)
     for entry in entries:
-        others = (one for one in services.backends if one.service == entry.service)
-        if unlike := [one.name for one in others if entry.route and one.annotations != entry.route.annotations]:
-            reason = f"the annotations of {listed(unlike, 3)} differ"
+        others = (backend for backend in services.backends if backend.service == entry.service)
+        if different := [
+            backend.name for backend in others if entry.route and backend.annotations != entry.route.annotations
+        ]:
+            reason = f"the annotations of {listed(different, 3)} differ"
             yield _assumed(f"all requests to {entry.service} arrive through {entry.why}", reason, first=True)
     routed = {backend.service for backend in services.backends}
     if direct := [entry.service for entry in entries if entry.service in routed and not entry.proxy]:
         yield _assumed(
             f"the proxy in front of {listed(direct, 3)} never fails", "the input has no Service of its controller"
         )
-    selecting = {one.key for one in services.state.cluster.services if one.selector and not services.workloads(one.key)}
+    selecting = {
+        service.key
+        for service in services.state.cluster.services
+        if service.selector and not services.workloads(service.key)
+    }
     if empty := sorted(routed & selecting):
         yield _assumed(f"all requests to {listed(empty, 3)} fail at the proxy", SELECTS_NO_POD)
     if absent := sorted(routed - services.services.keys() - selecting):
@@ -152,6 +181,7 @@ def _notes_on_entries(services: Entries, entries: Sequence[Entry], idle: Sequenc
 
 
 def _notes_on_calls(paths: Sequence[Path], calls: Calls) -> Iterator[Note]:
+    """Yield the assumptions on which dependencies a request calls."""
     if calls.graph.edges:
         inferred = {step for path in paths for step in path.inferred}
         reason = f"{counted(len(inferred), 'Service')} inferred, see gxsim graph" if inferred else "from the Model"
@@ -164,23 +194,27 @@ def _notes_on_calls(paths: Sequence[Path], calls: Calls) -> Iterator[Note]:
 
 
 def _with_rates(case: Case, rates: Rates, named: Mapping[str, Sequence[int]], *, is_derived: bool) -> Case:
-    """*case* with populations that send the *rates*; *named* are the numbers of the paths of each name in these."""
+    """Set populations and path shares to match *rates*. *named* maps each name in *rates* to its path indices."""
     model, notes = case.model, list[Note]()
     if model.populations and rates.total is None and not named:
         return case
-    total, usual = rates.total, sum(users.rate for users in model.populations)
+    total, model_rate = rates.total, sum(users.rate for users in model.populations)
     if total is None and not model.populations and not any(rates.named.values()):
         total = min(ASSUMED_RATE, float(f"{MOST_REQUESTS / case.scenario.horizon_s:.1g}"))
         notes.append(_assumed(f"{total:g} requests/s", "set --rate", first=True))
-    shares, own = [path.share for path in model.paths], dict[int, float]()
+    shares, requested = [path.share for path in model.paths], dict[int, float]()
     for name, numbers in named.items():
-        together = sum(shares[number] for number in numbers)
-        own |= {number: rates.named[name] * (shares[number] / together if together else 1) for number in numbers}
-    each = path_rates([share * (usual if total is None else 1) / (sum(shares) or 1) for share in shares], own, total)
-    total = sum(each) if total is None else total
-    if is_derived and (equal := sum(rate > 0 for number, rate in enumerate(each) if number not in own)) > 1:
+        combined_share = sum(shares[number] for number in numbers)
+        requested |= {
+            number: rates.named[name] * (shares[number] / combined_share if combined_share else 1) for number in numbers
+        }
+    per_path = path_rates(
+        [share * (model_rate if total is None else 1) / (sum(shares) or 1) for share in shares], requested, total
+    )
+    total = sum(per_path) if total is None else total
+    if is_derived and (equal := sum(rate > 0 for number, rate in enumerate(per_path) if number not in requested)) > 1:
         notes.append(_assumed(f"equal rates for {equal} Services", "set --rate NAMESPACE/SERVICE=N", first=True))
-    paths = tuple(replace(path, share=min(rate / total, 1.0)) for path, rate in zip(model.paths, each, strict=True))
+    paths = tuple(replace(path, share=min(rate / total, 1.0)) for path, rate in zip(model.paths, per_path, strict=True))
     if not model.populations:
         model = replace(model, populations=_users(model))
         notes += _notes_on_users(model.populations, has_network=model.network is not None)
@@ -191,9 +225,9 @@ def _with_rates(case: Case, rates: Rates, named: Mapping[str, Sequence[int]], *,
 
 
 def _users(model: Model) -> tuple[Population, ...]:
-    """Users at each host of the edge with which paths begin; else users behind a load balancer."""
-    firsts = {path.steps[0] for path in model.paths if path.share > 0}
-    hosts = next((edge.nodes for edge in model.edges if edge.name in firsts), ("",))
+    """Create one population per host of the edge at which paths begin, or else one behind a load balancer."""
+    first_steps = {path.steps[0] for path in model.paths if path.share > 0}
+    hosts = next((edge.nodes for edge in model.edges if edge.name in first_steps), ("",))
     regions = model.network.regions if model.network else ()
     latitude, longitude = (regions[0].latitude, regions[0].longitude) if regions else (0.0, 0.0)
     return tuple(
@@ -203,6 +237,7 @@ def _users(model: Model) -> tuple[Population, ...]:
 
 
 def _notes_on_users(populations: Sequence[Population], *, has_network: bool) -> Iterator[Note]:
+    """Yield the assumptions behind the default populations."""
     check = HealthCheck()
     checks = f"it drops a node after {check.failures} failed checks, one every {human_duration(check.interval_s)}"
     if populations[0].edge:
@@ -217,7 +252,7 @@ def _notes_on_users(populations: Sequence[Population], *, has_network: bool) -> 
 
 
 def _with_stations(case: Case) -> Case:
-    """*case* with a station for each step that has none, with so many servers that no request waits for one."""
+    """Add a station for each step that has none, with enough servers that no request waits."""
     model, total = case.model, sum(users.rate for users in case.model.populations)
     paths = [path for path in model.paths if path.share > 0]
     steps = [step for step in dict.fromkeys(s for path in paths for s in path.steps) if not model.station_of(step)]
@@ -237,14 +272,14 @@ def _with_stations(case: Case) -> Case:
 # ---- proxies ---------------------------------------------------------------------------------------------------------
 
 
-def _with_proxies(case: Case, entries: Sequence[Entry], stated: Model) -> Case:
-    """*case* in which the proxies of *entries* limit and forward requests; stations of the *stated* Model stay."""
+def _with_proxies(case: Case, entries: Sequence[Entry], configured: Model) -> Case:
+    """Apply the ingress controllers' timeouts, retries and rate limits. Stations in the *configured* Model stay."""
     if not entries:
         return case
     model, notes = case.model, list[Note]()
     paths, stations = list(model.paths), list(model.stations)
     numbers = {path.name: number for number, path in enumerate(paths)}
-    added = {stations[number].step: number for number in range(len(stated.stations), len(stations))}
+    added = {stations[number].step: number for number in range(len(configured.stations), len(stations))}
     for entry in entries:
         number = numbers[entry.service]
         callers = (path for path in model.paths if path.share > 0 and entry.service in path.steps)
@@ -256,20 +291,24 @@ def _with_proxies(case: Case, entries: Sequence[Entry], stated: Model) -> Case:
             paths[number] = proxy.applied_to_path(paths[number], client_address=client_address)
         if paths[number].share > 0:
             notes += proxy.notes(has_station=entry.service not in added)
-            notes += [_note_on_addresses(case, paths[number])] if paths[number].rate_limits else []
+            if paths[number].rate_limits:
+                notes.append(_note_on_addresses(case, paths[number]))
     model = replace(model, paths=tuple(paths), stations=tuple(stations))
     return _noted(case, model, list(dict.fromkeys(notes)))
 
 
 def _gets_addresses(case: Case, proxy: str) -> bool:
-    """Whether users reach the pods of *proxy* at ports of their hosts, or a ConfigMap beside it has REAL_ADDRESS."""
-    beside = ("ConfigMap", proxy.partition("/")[0])
-    data = (obj.get("data") for key, obj in case.cluster.configurations.items() if key[:2] == beside)
-    is_configured = any(isinstance(own, dict) and own.get(key) == "true" for own in data for key in REAL_ADDRESS)
+    """Return True if the *proxy* sees client addresses, through host ports or a setting in a ConfigMap."""
+    prefix = ("ConfigMap", proxy.partition("/")[0])
+    data = (obj.get("data") for key, obj in case.cluster.configurations.items() if key[:2] == prefix)
+    is_configured = any(
+        isinstance(settings, dict) and settings.get(key) == "true" for settings in data for key in REAL_ADDRESS
+    )
     return is_configured or _service(case, proxy).type not in EXPOSED
 
 
 def _note_on_addresses(case: Case, path: Path) -> Note:
+    """Return a note on which addresses the rate limits of *path* count."""
     proxy = path.steps[0]
     if path.rate_limits[0].client_address or _service(case, proxy).external_traffic_policy == "Local":
         clients = sum(users.clients for users in case.model.populations)
@@ -289,3 +328,21 @@ def _assumed(subject: str, reason: str, *, first: bool = False) -> Note:
 
 def _noted(case: Case, model: Model, notes: Sequence[Note]) -> Case:
     return replace(case, model=model, notes=(*case.notes, *notes))
+
+
+def with_all_paths(case: Case) -> Case:
+    """Complete the request model as if there were no NetworkPolicies, so that it includes the calls they deny."""
+    unrestricted = replace(case, cluster=replace(case.cluster, network_policies=()))
+    return replace(with_requests(unrestricted), cluster=case.cluster)
+
+
+def refused_among(case: Case, state: ClusterState, names: Container[str] | None) -> list[RefusedPath]:
+    """Return the share of requests that NetworkPolicies deny in *state*, for the paths in *names* (None for all).
+
+    *case* comes from ``complete_ignoring_policies``, and may predate a change that *state* includes. Raise
+    ScenarioError if the Model names something that *state* lacks, such as a removed proxy node.
+    """
+    with case.located():
+        for path, problem in problems_of_run(case.model, state.cluster, ["traffic"]):
+            raise ScenarioError(dotted_path(path), problem)
+        return refused_shares(state, case.model, names)

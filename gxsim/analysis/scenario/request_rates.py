@@ -1,4 +1,4 @@
-"""The rates that a user asks ``gxsim paths`` for, as populations and as shares of paths."""
+"""Parse the ``rate`` argument of ``gxsim paths``, and apply it to paths and populations."""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -13,18 +13,24 @@ RATE = Argument("rate")
 
 
 class Rates(NamedTuple):
-    """Requests per second in all, None where that is not given, and of Services or paths by their names."""
+    """Requests per second: the *total* (None if not given), and the rates of individual Services or paths by name."""
 
     total: float | None
     named: Mapping[str, float]
 
 
 def rates_of(rate: Rate) -> Rates:
-    """*rate* is a number, ``namespace/service=NUMBER``, several of these, or a mapping; raises ScenarioError."""
-    if isinstance(rate, Mapping):
-        rate = [f"{name}={value}" for name, value in rate.items()]
+    """Parse a number, ``namespace/service=NUMBER``, a list of these, or a mapping. Raise ScenarioError if invalid."""
+    if rate is None:
+        texts = []
+    elif isinstance(rate, Mapping):
+        texts = [f"{name}={value}" for name, value in rate.items()]
+    elif isinstance(rate, str | int | float):
+        texts = [str(rate)]
+    else:
+        texts = [str(value) for value in rate]
     values = dict[str, float]()
-    for text in map(str, () if rate is None else [rate] if isinstance(rate, str | int | float) else rate):
+    for text in texts:
         name, equals, number = text.rpartition("=")
         try:
             value = float(number.removesuffix("/s"))
@@ -39,32 +45,33 @@ def rates_of(rate: Rate) -> Rates:
     return Rates(values.pop("", None), values)
 
 
-def path_rates(usual: Sequence[float], named: Mapping[int, float], total: float | None) -> list[float]:
-    """The rate of each path: as it is *named*, else the *usual* one, scaled so that all come to *total*."""
-    factor, others = 1.0, sum(rate for path, rate in enumerate(usual) if path not in named)
+def path_rates(defaults: Sequence[float], named: Mapping[int, float], total: float | None) -> list[float]:
+    """Return each path's rate: the one in *named* (by index), or else its default, scaled to reach *total*."""
+    factor, others = 1.0, sum(rate for path, rate in enumerate(defaults) if path not in named)
     if total is not None:
         rest = 0.0 if math.isclose(total, sum(named.values())) else total - sum(named.values())
         if rest < 0 or (rest > 0 and not others and any(named.values())):
             problem = f"the rates of the Services add up to {sum(named.values()):g}/s, but the total is {total:g}/s"
             raise ScenarioError(RATE, f"{problem}; remove the total")
         factor = rest / others if others else 0.0
-    rates = [named.get(path, rate * factor) for path, rate in enumerate(usual)]
+    rates = [named.get(path, rate * factor) for path, rate in enumerate(defaults)]
     if not any(rates):
         raise ScenarioError(RATE, "all rates are 0; give a rate above 0")
     return rates
 
 
 def scaled(populations: Sequence[Population], total: float) -> tuple[Population, ...]:
-    """*populations* with *total* requests a second: more users rather than busier ones. Raises ScenarioError."""
-    stated = sum(population.rate for population in populations)
-    if math.isclose(stated, total):
+    """Scale *populations* to *total* requests per second, by adding users rather than making each busier."""
+    configured = sum(population.rate for population in populations)
+    if math.isclose(configured, total):
         return tuple(populations)
-    if not stated:
+    if not configured:
         raise ScenarioError(RATE, "the populations in the Model have no rate to scale; set their rates")
-    return tuple(_times(population, total / stated) for population in populations)
+    return tuple(_times(population, total / configured) for population in populations)
 
 
 def _times(population: Population, factor: float) -> Population:
+    """Multiply the rate, clients and trace of *population* by *factor*. Raise ScenarioError for recorded requests."""
     trace = population.trace
     if trace is not None and not trace.rates:
         raise ScenarioError(RATE, f"{population.name} sends recorded requests; change the speed of its trace instead")

@@ -1,4 +1,4 @@
-"""What a run gives: tables, series for plots, verdicts, and everything needed to produce it again."""
+"""The result of simulating a Scenario."""
 
 from __future__ import annotations
 
@@ -26,12 +26,36 @@ SCHEMA_VERSION = 1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Result(Answer):
-    """One run. ``tables`` by name; ``state`` is the cluster at the horizon; ``assumptions`` say what is approximate.
+    """The result of ``run`` or ``simulate``.
 
-    ``beginning`` says where the pods came from and what is known about the input. Of several ``runs`` this is the
-    first, with the table ``ranges`` of all; ``failed_seeds`` are those in which an expectation fails, by its text.
-    ``command`` has the words of the command that gave it, where one did. With a ``namespace`` the ``verdicts`` are on
-    its objects and on what is in none.
+    Attributes
+    ----------
+    tables : mapping
+        The result tables by name. ``table(name)`` returns one as a DataFrame.
+    verdicts : tuple
+        The outcome of each expectation. With a ``namespace``, they cover its objects and cluster-wide ones.
+    passed : bool
+        Whether every expectation holds in every run.
+    case, seed, provenance
+        What is needed to reproduce the run.
+    state, timeline
+        The cluster at the end of the run, and every change that led there.
+    beginning
+        A summary of the input and of the initial placement.
+    assumptions : tuple of str
+        The approximations that apply to this run.
+    runs : int
+        The number of runs. The other attributes describe the first one, and the table ``ranges`` covers all.
+    failed_seeds : mapping
+        For each expectation that fails in any of several runs, the seeds in which it does.
+    command : tuple of str
+        The command line that produced the result, if any.
+
+    Examples
+    --------
+    >>> result = gxsim.run("shop.yaml")
+    >>> list(result.table("services")["service"])
+    ['shop/cart', 'shop/postgres', 'shop/web']
     """
 
     case: Case
@@ -52,23 +76,29 @@ class Result(Answer):
     failed_seeds: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     command: tuple[str, ...] = ()
     namespace: str = ""
-    advice: Mapping[str, Table] = field(default_factory=dict)  # also among the tables
+    advice: Mapping[str, Table] = field(default_factory=dict)  # also included in ``tables``
 
     @property
     def not_judged(self) -> tuple[str, ...]:
-        """The expectations that name only objects of other namespaces."""
+        """The expectations that were skipped because they match only objects in other namespaces."""
         judged = {verdict.expectation.text for verdict in self.verdicts}
-        return tuple(one.text for one in self.case.scenario.expect if self.namespace and one.text not in judged)
+        return tuple(
+            expectation.text
+            for expectation in self.case.scenario.expect
+            if self.namespace and expectation.text not in judged
+        )
 
     @property
     def passed(self) -> bool:
-        """Whether every expectation of the scenario holds, in every run."""
+        """True if every expectation holds in every run."""
         return all(verdict.holds for verdict in self.verdicts) and not self.failed_seeds
 
     def __repr__(self) -> str:
         expectations_met = sum(verdict.holds for verdict in self.verdicts)
         outcomes = self.tables["pods"].columns["outcome"]
-        counts = ", ".join(f"{outcomes.count(o)} {o}" for o in sorted(set(outcomes))) or "no pod failed"
+        counts = (
+            ", ".join(f"{outcomes.count(outcome)} {outcome}" for outcome in sorted(set(outcomes))) or "no pod failed"
+        )
         return (
             f"<Result of {self.case.scenario.name!r}, seed {self.seed}: {counts}; "
             f"{expectations_met} of {len(self.verdicts)} expectations hold; tables: {', '.join(self.tables)}>"

@@ -1,4 +1,4 @@
-"""One run from a loaded case to its result: the straight line of the architecture."""
+"""Simulate a Scenario from its loaded Case to its Result. ``_simulate_scenario`` shows the steps in order."""
 
 import math
 from collections import ChainMap
@@ -9,9 +9,8 @@ from itertools import chain
 from typing import NamedTuple
 
 from gxsim.analysis.core.case import Input, load
-from gxsim.analysis.core.input_summary import OneRun, beginning
+from gxsim.analysis.core.input_summary import OneRun, beginning, notes_on_new_volumes
 from gxsim.analysis.core.missing_kinds import has_preempted, with_missing_kinds
-from gxsim.analysis.core.new_volumes import notes_on_new_volumes
 from gxsim.analysis.core.reschedule import node_loss_headroom
 from gxsim.analysis.core.result import by_name
 from gxsim.analysis.core.runner import Future, Loss, Start, play
@@ -29,12 +28,12 @@ from gxsim.model.base.table import SOONEST_S, Table
 from gxsim.model.spec.expectation import MEASURES, OF_ALERTS, OF_GROUPS, OF_SCRAPES
 from gxsim.simulation.dependencies.stores import notes_on_removed_members
 from gxsim.simulation.results.degradations import caveats
+from gxsim.simulation.results.events import event_harms
 from gxsim.simulation.results.health import FAILING, HEALTH, failing_table, health_table
 from gxsim.simulation.results.incident.pods import EVICTED
 from gxsim.simulation.results.placement import placement_table
 from gxsim.simulation.results.ranges import EXPECTATION, Figure, Figures, figures_of, range_table, with_ranges
 from gxsim.simulation.results.scope import Scope, scope_of
-from gxsim.simulation.results.warning_events import event_harms
 from gxsim.util.rng import Streams
 from gxsim.version import VERSION
 
@@ -61,49 +60,72 @@ def simulate(
     progress: Callable[[float], None] | None = None,
     namespace: str = "",
 ) -> Result:
-    """Run *case* (or the scenario at this path) from its start to its horizon, and say what it means.
+    """Simulate a Scenario up to its horizon and check its expectations. Unlike ``run``, this gives no advice.
 
-    *seed* replaces the scenario's own, and breaks the scheduler's ties where the scenario does not say how. Further
-    *runs* have the following seeds, are played in parallel, and give the table ``ranges``. *progress* is called with
-    the simulated seconds of all runs. With *namespace* expectations are judged on its objects and on what is in none.
-    Raises ScenarioError for what is wrong in the scenario, never for an outage.
+    Parameters
+    ----------
+    case : Case, str, Path or sequence of paths
+        The Scenario with its cluster, or the name of a bundled scenario. Without a Scenario, nothing fails.
+    seed : int, optional
+        Replaces the Scenario's seed. It also breaks scheduler ties at random, unless the Scenario sets ``ties``.
+    runs : int, default 1
+        The number of runs, with consecutive seeds and in parallel. More than one adds the table ``ranges``.
+    progress : callable, optional
+        Called with the simulated seconds, summed over all runs.
+    namespace : str, optional
+        Check expectations only for the objects in this namespace and cluster-wide ones.
+
+    Returns
+    -------
+    Result
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid. An outage or a failed expectation raises nothing.
+
+    Examples
+    --------
+    >>> result = gxsim.simulate("shop.yaml")
+    >>> result.tables["services"].columns["none_s"]
+    [0.0, 0.0, 0.0]
     """
     check_runs(runs)
     case = load(case).with_seed(seed)
     case.check_names(*case.scenario.data_plane)
     scope = scope_of(case, namespace)
-    with further_runs(partial(_measured, case, scope), case.scenario.seed, runs) as others:
+    with further_runs(partial(_measured, case, scope), case.scenario.seed, runs) as extra_runs:
         with case.located():
             result = _simulated(case, case.scenario.seed, progress, scope=scope)
         by_seed = {result.seed: _Measured.of(result.tables, result.verdicts, result.timeline)} if runs > 1 else {}
-        for own_seed, measured in others:
-            by_seed[own_seed] = measured
+        for run_seed, measured in extra_runs:
+            by_seed[run_seed] = measured
             if progress:
                 progress(len(by_seed) * case.scenario.horizon_s)
     return _with_ranges(result, by_seed) if by_seed else result
 
 
 class _Measured(NamedTuple):
-    """What is kept of one of several runs: its figures, and the expectations that fail."""
+    """What is kept of one of several runs: its metrics, and the texts of the expectations that fail."""
 
     figures: Figures
     failed: tuple[str, ...]
 
     @classmethod
     def of(cls, tables: Mapping[str, Table], verdicts: Sequence[Verdict], timeline: Timeline) -> "_Measured":
-        figures = figures_of(tables) | event_harms(timeline)
+        metrics = figures_of(tables) | event_harms(timeline)
         for verdict in verdicts:
             text, measure = verdict.expectation.text, verdict.expectation.measure
             if not isinstance(verdict.observed, str) and math.isfinite(verdict.observed):
                 unit = "duration" if measure in OF_ALERTS else MEASURES[measure][1]
-                figures[Figure(EXPECTATION, text, measure, unit)] = verdict.observed
-        return cls(figures, tuple(verdict.expectation.text for verdict in verdicts if not verdict.holds))
+                metrics[Figure(EXPECTATION, text, measure, unit)] = verdict.observed
+        return cls(metrics, tuple(verdict.expectation.text for verdict in verdicts if not verdict.holds))
 
 
 class LeanRun(Mapping[str, Table]):
-    """The run of a case, of whose tables only those are made that are read: by figures, or by its expectations.
+    """A run of the Scenario as a mapping of tables, each built only when it is read.
 
-    It may share the start of an *earlier* run with the same seed, whose case differs only in faults and horizon.
+    It reuses the initial state of an *earlier* run with the same seed, if the cases differ only in faults and horizon.
     """
 
     def __init__(self, case: Case, earlier: Start | None = None):
@@ -111,19 +133,23 @@ class LeanRun(Mapping[str, Table]):
         self.case = self.start.case
         self.future = _future(self.start, None)
         self.of_timeline = RunTables(self.case, self.future.timeline)
-        self.notes: tuple[Note, ...] = ()  # of the data plane, once it is played
+        self.notes: tuple[Note, ...] = ()  # from the data plane, once it has been simulated
 
     @cached_property
     def _of_data_plane(self) -> dict[str, Table]:
-        run, with_answers = self.of_timeline, any(one.measure in OF_GROUPS for one in self.case.scenario.expect)
-        played = data_plane.play(self.case, run.health, self.future.streams, with_answers=with_answers)
-        played = _with_targets(run, _with_alerts(self.start, run, played))
-        self.notes = played.notes
-        return by_name(*played.tables)
+        """The tables of consensus groups, traffic, ledgers and alerts. Reading this simulates them."""
+        run, with_answers = (
+            self.of_timeline,
+            any(expectation.measure in OF_GROUPS for expectation in self.case.scenario.expect),
+        )
+        results = data_plane.play(self.case, run.health, self.future.streams, with_answers=with_answers)
+        results = _with_targets(run, _with_alerts(self.start, run, results))
+        self.notes = results.notes
+        return by_name(*results.tables)
 
     @cached_property
     def _without_causes(self) -> dict[str, Table]:
-        """No figure reads these causes, which take an eighth of a run."""
+        """The tables ``health`` and ``failing`` without root causes, which are slow and which no metric reads."""
         health = self.of_timeline.health
         return by_name(health_table(health, explains=False), failing_table(health, SOONEST_S, explains=False))
 
@@ -140,7 +166,7 @@ class LeanRun(Mapping[str, Table]):
 
 
 def _measured(case: Case, scope: Scope, seed: int) -> _Measured:
-    """A further run; requests and ledgers are played only for expectations."""
+    """Summarise an extra run with *seed*. Requests and ledgers are simulated only if an expectation needs them."""
     case = case.with_seed(seed)
     with case.located():
         run = LeanRun(case)
@@ -148,10 +174,11 @@ def _measured(case: Case, scope: Scope, seed: int) -> _Measured:
         if case.scenario.expect:
             return _Measured.of(run, judge(case.scenario.expect, run, scope), timeline)
         gaps = by_name(*data_plane.gap_tables(case, timeline, run.future.streams))
-        return _Measured.of(ChainMap(gaps, run.of_timeline), (), timeline)  # type: ignore[arg-type]  # only read
+        return _Measured.of(ChainMap(gaps, run.of_timeline), (), timeline)  # type: ignore[arg-type]  # never written to
 
 
 def _with_ranges(first: Result, by_seed: Mapping[int, _Measured]) -> Result:
+    """Add the table ``ranges`` and the failing seeds of all runs to the *first* result."""
     ranges = range_table({seed: measured.figures for seed, measured in by_seed.items()})
     uptime = with_ranges(first.tables["uptime"], ranges, first.case.scenario.horizon_s)
     texts = [expectation.text for expectation in first.case.scenario.expect]
@@ -166,91 +193,93 @@ def _with_ranges(first: Result, by_seed: Mapping[int, _Measured]) -> Result:
 
 
 def _future(start: Start, progress: Callable[[float], None] | None) -> Future:
+    """Simulate the Scenario's own faults from *start*."""
     scenario = start.case.scenario
     return next(play(start, (), [Loss(faults=scenario.faults, horizon_s=scenario.horizon_s)], progress=progress))
 
 
-def _with_alerts(start: Start, tables: RunTables, played: data_plane.Played) -> data_plane.Played:
-    """*played* with the tables and notes of ``gxsim alerts``, where an expectation reads them."""
+def _with_alerts(start: Start, tables: RunTables, results: data_plane.Played) -> data_plane.Played:
+    """Add the tables and notes of ``gxsim alerts`` to *results*, if an expectation reads them."""
     case = start.case
     if not any(expectation.measure in OF_ALERTS for expectation in case.scenario.expect):
-        return played
+        return results
     from gxsim.analysis.scenario.alert_runs import AlertRuns
     from gxsim.analysis.scenario.monitored import run_of
-    from gxsim.monitoring.diagnosis.alert_tables import (  # start-up time: most runs have no rule
+    from gxsim.monitoring.diagnosis.alert_tables import (  # deferred: most runs have no alerting rule
         alert_tables,
         notes_on_causes,
     )
 
     runs = AlertRuns(start, case.scenario.horizon_s)
-    of_alerts = alert_tables(runs.calm, runs.outcomes(run_of(case, tables, played)))
-    notes = (*played.notes, *notes_on_causes(by_name(*of_alerts)["alerts"]), *runs.notes)
-    return replace(played, tables=(*played.tables, *of_alerts), notes=notes)
+    alerting = alert_tables(runs.calm, runs.outcomes(run_of(case, tables, results)))
+    notes = (*results.notes, *notes_on_causes(by_name(*alerting)["alerts"]), *runs.notes)
+    return replace(results, tables=(*results.tables, *alerting), notes=notes)
 
 
-def _with_targets(tables: RunTables, played: data_plane.Played) -> data_plane.Played:
-    """*played* with the table ``scrape_targets`` and its notes, where an expectation reads it."""
+def _with_targets(tables: RunTables, results: data_plane.Played) -> data_plane.Played:
+    """Add the table ``scrape_targets`` and its notes to *results*, if an expectation reads it."""
     case = tables.case
     if not any(expectation.measure == OF_SCRAPES for expectation in case.scenario.expect):
-        return played
+        return results
     from gxsim.analysis.scenario.monitored import run_of
-    from gxsim.monitoring.config.monitoring_setup import monitoring_setup  # start-up time: most runs ask for no scrape
+    from gxsim.monitoring.config.monitoring_setup import monitoring_setup  # deferred: rarely needed
     from gxsim.monitoring.diagnosis.target_table import scrape_targets
 
-    table, notes = scrape_targets(run_of(case, tables, played), monitoring_setup(case))
-    return replace(played, tables=(*played.tables, table), notes=tuple(dict.fromkeys((*played.notes, *notes))))
+    table, notes = scrape_targets(run_of(case, tables, results), monitoring_setup(case))
+    return replace(results, tables=(*results.tables, table), notes=tuple(dict.fromkeys((*results.notes, *notes))))
 
 
-def _with_refusals(tables: RunTables, played: data_plane.Played) -> data_plane.Played:
-    """*played* with the table ``refused_connections`` and its notes, where the run has network policies."""
+def _with_refusals(tables: RunTables, results: data_plane.Played) -> data_plane.Played:
+    """Add the table ``refused_connections`` and its notes to *results*, if the run has NetworkPolicies."""
     if not tables.health.refusals:
-        return played
+        return results
     from gxsim.analysis.scenario.refused_connections import (
-        refused_connections,  # start-up time: most runs have no policy
+        refused_connections,  # deferred: most runs have no policy
     )
 
     table, notes = refused_connections(tables.case, tables.health)
-    return replace(played, tables=(*played.tables, table), notes=(*played.notes, *notes))
+    return replace(results, tables=(*results.tables, table), notes=(*results.notes, *notes))
 
 
 def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None, *, scope: Scope) -> Result:
+    """Simulate the cluster and then the data plane, build all tables, and evaluate the expectations."""
     start = Start(case, seed)
-    at_start = [node_loss_headroom(start.state, case.model, case.profile)]
+    initial_tables = [node_loss_headroom(start.state, case.model, case.profile)]
     if case.placement is not None:
-        scratch, _ = started(case, None, tie_breaker(case, Streams(seed)))
-        at_start.append(placement_table(start.state, scratch))
-    scenario, future = case.scenario, _future(start, progress)
-    run = RunTables(case, future.timeline)
-    played = _with_alerts(start, run, data_plane.play(case, run.health, future.streams))
-    played = _with_refusals(run, _with_targets(run, played))
-    evicts = any(event.reason == EVICTED for event in future.timeline.events)
+        scheduled, _ = started(case, None, tie_breaker(case, Streams(seed)))
+        initial_tables.append(placement_table(start.state, scheduled))
+    scenario, run = case.scenario, _future(start, progress)
+    run_tables = RunTables(case, run.timeline)
+    results = _with_alerts(start, run_tables, data_plane.play(case, run_tables.health, run.streams))
+    results = _with_refusals(run_tables, _with_targets(run_tables, results))
+    evicts = any(event.reason == EVICTED for event in run.timeline.events)
     case = with_monitoring_read(case)
-    at_first = beginning(case, start.state).with_notes(notes_on_new_volumes(case.cluster, future.state))
-    at_first = at_first.with_notes(notes_on_removed_members(future.state, case.model))
-    at_first = at_first.with_notes(played.notes)
-    at_first = at_first.with_run(run.health, has_outage=len(run["failing"]) > 0)
-    at_first = replace(at_first, one_run=OneRun(seed, "run") if scenario.faults else None)
-    tables = {table.name: table for table in (*(run[name] for name in NAMES), *at_start, *played.tables)}
+    summary = beginning(case, start.state).with_notes(notes_on_new_volumes(case.cluster, run.state))
+    summary = summary.with_notes(notes_on_removed_members(run.state, case.model))
+    summary = summary.with_notes(results.notes)
+    summary = summary.with_run(run_tables.health, has_outage=len(run_tables["failing"]) > 0)
+    summary = replace(summary, one_run=OneRun(seed, "run") if scenario.faults else None)
+    tables = {table.name: table for table in (*(run_tables[name] for name in NAMES), *initial_tables, *results.tables)}
     return Result(
         case=case,
         seed=seed,
-        state=future.state,
-        timeline=future.timeline,
+        state=run.state,
+        timeline=run.timeline,
         tables=tables,
-        services=tuple(run.services),
-        quorum=tuple(run.quorum),
-        histories=played.histories,
-        traffic=played.traffic,
-        ledgers=played.ledgers,
+        services=tuple(run_tables.services),
+        quorum=tuple(run_tables.quorum),
+        histories=results.histories,
+        traffic=results.traffic,
+        ledgers=results.ledgers,
         verdicts=judge(scenario.expect, tables, scope),
         namespace=scope.namespace,
         assumptions=(
             *ASSUMPTIONS,
-            *caveats(future.timeline, case.model, scenario.data_plane),
-            *played.assumptions,
+            *caveats(run.timeline, case.model, scenario.data_plane),
+            *results.assumptions,
         ),
         beginning=with_missing_kinds(
-            at_first, start.state, evicts=evicts, preempts=has_preempted(future.timeline), interrupts=True
+            summary, start.state, evicts=evicts, preempts=has_preempted(run.timeline), interrupts=True
         ),
         provenance={"gxsim": VERSION, "seed": seed, "digests": case.digests},
     )

@@ -1,1 +1,5 @@
-"""``gxsim snapshot``: save a running cluster through kubectl. Start with ``running_cluster``."""
+"""``gxsim snapshot``: save a running cluster through the user's kubectl.
+
+Start with ``running_cluster``, which lists the objects. ``redact`` removes credentials from them, ``anonymise``
+replaces all names for sharing, and ``snapshot_file`` writes the result.
+"""

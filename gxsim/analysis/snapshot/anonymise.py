@@ -1,33 +1,85 @@
-"""A snapshot without names and values of its owner, from which gxsim gives the same answers."""
+"""Anonymise a snapshot, so that it can be shared and still gives the same results.
+
+Only the fields listed in ``kept_fields`` survive, so a field that a later Kubernetes adds is dropped by default. The
+actions in ``values`` mark the private words in those fields, and ``replacement`` then assigns their pseudonyms.
+"""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache
 from typing import Any
 
 from msgspec.json import decode, encode
 
-from gxsim.analysis.snapshot.access_values import ACCESS_ACTIONS
+from gxsim.analysis.rbac.resources import URL_VERBS, VERBS, resources_of, subresources_of
 from gxsim.analysis.snapshot.kept_fields import KINDS, structs
 from gxsim.analysis.snapshot.replacement import Names, filled, replacements
 from gxsim.analysis.snapshot.saved_needs import with_saved_needs
-from gxsim.analysis.snapshot.values import ACTIONS, NUMBER_OPERATORS, Context, kind, name
+from gxsim.analysis.snapshot.values import ACTIONS, NUMBER_OPERATORS, Action, Context, kind, name
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import namespace_of
 from gxsim.loader.objects.cni_policies import plain_spec
 from gxsim.loader.objects.network_policies import is_network_policy, network_policy
 from gxsim.loader.objects.objects import NAMED_ONLY, POLICIES, READ_ERRORS
+from gxsim.loader.objects.rbac import bootstrap_policy
+from gxsim.model.k8s.rbac import ACCOUNT_PREFIX, ACCOUNTS, ANONYMOUS, ANY, NODE_PREFIX, NODES, Binding, Role, Rule
 from gxsim.model.k8s.snapshot_header import Origin
 
+
+def access_name(value: Any, context: Context) -> Any:
+    """Anonymise the name of an RBAC role, binding, subject or resource. Built-in names and prefixes are kept."""
+    if value in _names():
+        return value
+    if value.startswith(ACCOUNT_PREFIX):
+        namespace, colon, account = value.removeprefix(ACCOUNT_PREFIX).partition(":")
+        return f"{ACCOUNT_PREFIX}{name(namespace, context)}{colon}{access_name(account, context)}"
+    prefix = next((known for known in (f"{ACCOUNTS}:", NODE_PREFIX) if value.startswith(known)), "")
+    return f"{prefix}{name(value.removeprefix(prefix), context)}"
+
+
+def access_word(value: Any, context: Context) -> Any:
+    """Anonymise an RBAC verb, API group, resource or URL. Built-in words are kept."""
+    return "/".join(part if part.rstrip(ANY) in _words() else name(part, context) for part in value.split("/"))
+
+
+def _rules() -> list[Rule]:
+    return [rule for role in bootstrap_policy() if isinstance(role, Role) for rule in role.rules]
+
+
+@cache
+def _names() -> frozenset[str]:
+    """Return the names that appear in the default RBAC policy of Kubernetes."""
+    subjects = (subject for obj in bootstrap_policy() if isinstance(obj, Binding) for subject in obj.subjects)
+    named = (name for rule in _rules() for name in rule.resource_names)
+    return frozenset((ANONYMOUS, NODES, *named, *(obj.name for obj in (*bootstrap_policy(), *subjects))))
+
+
+@cache
+def _words() -> frozenset[str]:
+    """Return the verbs, resources, API groups and URL segments of Kubernetes itself."""
+    rules = _rules()
+    words = [*VERBS, *URL_VERBS, *subresources_of(ANY, ()), *subresources_of("pods", ()), *subresources_of("nodes", ())]
+    words += [word for resource in resources_of((), rules) for word in (resource.plural, resource.group)]
+    words += [part for rule in rules for text in (*rule.verbs, *rule.urls) for part in text.split("/")]
+    return frozenset(words)
+
+
+ACCESS_ACTIONS: Mapping[str, Action] = {function.__name__: function for function in (access_name, access_word)}
+
+
 Object = Mapping[str, Any]
-WITHOUT_NUMBERS = ("ReplicaSet", "DaemonSet", "Job", "Node")  # owners whose pods have names that end at random
-CONSTANT = re.compile(r"[\w.:+,%-]*")  # of the API, a quantity or a time
-REVISION = "gxsim/revision"  # annotation and variable that tell templates apart which differ only in what is dropped
+WITHOUT_NUMBERS = ("ReplicaSet", "DaemonSet", "Job", "Node")  # the names of their pods do not end in an ordinal
+CONSTANT = re.compile(r"[\w.:+,%-]*")  # an API constant, a quantity or a timestamp
+REVISION = "gxsim/revision"  # marks templates that differ only in dropped fields
 
 
 @dataclass(frozen=True, slots=True)
 class Anonymised:
-    """The ``objects`` and ``origin`` of a snapshot as others may read them, and what ``replacements`` stand for."""
+    """The anonymised ``objects`` and ``origin`` of a snapshot.
+
+    ``replacements`` maps each original word to its pseudonym.
+    """
 
     objects: list[dict[str, Any]]
     origin: Origin
@@ -35,10 +87,9 @@ class Anonymised:
 
 
 def anonymised(objects: Iterable[Object], origin: Origin, known: Mapping[str, str] | None = None) -> Anonymised:
-    """*objects* with the fields that gxsim reads, all names, addresses and images replaced.
+    """Keep only the fields of *objects* that gxsim reads, and replace all names, addresses and images.
 
-    What is *known* by its replacement in another snapshot gets the same one here. Raises ScenarioError for an object
-    that no server has returned so.
+    Words that are *known* from an earlier snapshot keep their pseudonyms. Raise ScenarioError for a malformed object.
     """
     objects = with_saved_needs([dict(obj) for obj in objects], complete=True)
     objects = [
@@ -54,17 +105,18 @@ def anonymised(objects: Iterable[Object], origin: Origin, known: Mapping[str, st
             kept.append(_object(obj, replace(context, namespace=namespace_of(obj)), revisions))
         except READ_ERRORS as error:
             raise ScenarioError(f"{obj['kind']} {obj['metadata']['name']}", f"cannot be read: {error}") from None
-    about = [name(text, context) for text in (origin.context, origin.namespace)]
-    marked = encode([kept, about]).decode()
+    header = [name(text, context) for text in (origin.context, origin.namespace)]
+    marked = encode([kept, header]).decode()
     words = replacements(marked, known or {})
-    kept, (own_context, namespace) = decode(filled(marked, words))
-    return Anonymised(kept, replace(origin, context=own_context, namespace=namespace, api_versions=()), words)
+    kept, (kube_context, namespace) = decode(filled(marked, words))
+    return Anonymised(kept, replace(origin, context=kube_context, namespace=namespace, api_versions=()), words)
 
 
-# ---- what has to be known of all objects before the first is rewritten ----------------------------------------------
+# ---- Facts about the whole cluster ----
 
 
 def _context(objects: Sequence[Object]) -> Context:
+    """Collect what the actions need to know about all *objects* before the first is rewritten."""
     services = {(namespace_of(obj), obj["metadata"]["name"]) for obj in objects if obj["kind"] == "Service"}
     stateful_sets = {obj["metadata"]["name"] for obj in objects if obj["kind"] == "StatefulSet"}
     members = {
@@ -84,7 +136,7 @@ def _context(objects: Sequence[Object]) -> Context:
 
 
 def _pod_spec(obj: Object) -> Object:
-    """The spec of a pod, or that of the pods of a workload; empty for other objects."""
+    """Return the pod spec of a pod or a workload; empty for other objects."""
     spec = obj.get("spec") or {}
     if obj["kind"] == "CronJob":
         spec = spec["jobTemplate"]["spec"]
@@ -92,7 +144,7 @@ def _pod_spec(obj: Object) -> Object:
 
 
 def _compared(pod_spec: Object) -> Iterator[str]:
-    """The keys of labels that a node affinity compares as numbers."""
+    """Yield the label keys that a node affinity compares numerically."""
     affinity = (pod_spec.get("affinity") or {}).get("nodeAffinity") or {}
     selector = affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or {}
     preferred = affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ()
@@ -102,61 +154,61 @@ def _compared(pod_spec: Object) -> Iterator[str]:
             yield requirement["key"]
 
 
-# ---- one object -----------------------------------------------------------------------------------------------------
+# ---- Single objects ----
 
 
 def _object(obj: Object, context: Context, revisions: "Revisions") -> dict[str, Any]:
-    """One object; of a kind that gxsim does not read only its name."""
+    """Anonymise one object. Of a kind that gxsim does not read, only the metadata is kept."""
     known = is_read(obj)
     if not known and is_network_policy(obj):
         kept = _kept({"metadata": obj["metadata"], "spec": plain_spec(obj)}, "PluginPolicy", context)
         return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **kept}
     group, slash, version = str(obj.get("apiVersion", "")).rpartition("/")
-    own_kind = kind(obj["kind"], context)
-    own_group = group if _is_of_kubernetes(group) else name(group, context)
+    new_kind = kind(obj["kind"], context)
+    new_group = group if _is_of_kubernetes(group) else name(group, context)
     kept = _kept(obj, obj["kind"] if known else "Other", context)
     spec, kept_spec = obj.get("spec") or {}, kept.get("spec") or {}
     if obj["kind"] == "CronJob":
         spec, kept_spec = spec["jobTemplate"]["spec"], kept_spec["jobTemplate"]["spec"]
     if known and spec.get("template"):
         revisions.tell_apart(spec["template"], kept_spec["template"])
-    return {"apiVersion": f"{own_group}{slash}{version}", "kind": own_kind, **kept}
+    return {"apiVersion": f"{new_group}{slash}{version}", "kind": new_kind, **kept}
 
 
 def is_read(obj: Object) -> bool:
-    """Whether *obj* is of a kind that gxsim reads, not one of another API with the same name."""
+    """Return True if gxsim reads objects of this kind. A custom resource with the same kind name does not count."""
     return obj["kind"] in KINDS and _is_of_kubernetes(str(obj.get("apiVersion", "")).rpartition("/")[0])
 
 
 def _is_of_kubernetes(group: str) -> bool:
-    """Whether an API group is one of Kubernetes itself: others need a domain."""
+    """Return True if the API group belongs to Kubernetes. Other groups must have their own domain."""
     return "." not in group or group.endswith(".k8s.io")
 
 
 def _kept(value: Any, action: str, context: Context) -> Any:
-    """What stays of *value*: ``kept_fields`` says what the *action* is."""
+    """Anonymise *value* recursively according to *action*, which is written as in ``kept_fields``."""
     if value is None:
         return None
     if not action:
         return name(value, context) if isinstance(value, str) and not CONSTANT.fullmatch(value) else value
     if action[0] == "[":
-        return [_kept(own, action[1:-1], context) for own in value]
+        return [_kept(element, action[1:-1], context) for element in value]
     if act := ACTIONS.get(action) or ACCESS_ACTIONS.get(action):
         return act(value, context)
     fields = structs()[action]
-    kept = {key: _kept(own, fields[key], context) for key, own in value.items() if key in fields}
-    return {key: own for key, own in kept.items() if own is not None}
+    kept = {key: _kept(child, fields[key], context) for key, child in value.items() if key in fields}
+    return {key: child for key, child in kept.items() if child is not None}
 
 
 @dataclass(slots=True)
 class Revisions:
-    """Pod templates: by what stays of them, the different ones that it stands for."""
+    """Keeps pod templates distinct that would become equal once fields are dropped, as after a rollout."""
 
     specs: dict[bytes, dict[bytes, int]] = field(default_factory=dict)
     annotations: dict[bytes, dict[bytes, int]] = field(default_factory=dict)
 
     def tell_apart(self, template: Object, kept: dict[str, Any]) -> None:
-        """Number the *kept* part of *template* where others differ only in what is dropped, as after a rollout."""
+        """Add a revision number to *kept*, the anonymised *template*, if an earlier template anonymised to the same."""
         containers = kept["spec"].get("containers")
         number = _number(self.specs, kept["spec"], template["spec"])
         if number and containers:
@@ -169,6 +221,6 @@ class Revisions:
 
 
 def _number(seen: dict[bytes, dict[bytes, int]], kept: Object, original: Object) -> int:
-    """How many others with the same *kept* part came before the first *original* like this."""
+    """Return the index of *original* among the distinct originals that were anonymised to *kept*."""
     others = seen.setdefault(encode(kept, order="sorted"), {})
     return others.setdefault(encode(original, order="sorted"), len(others))

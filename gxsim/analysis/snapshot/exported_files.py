@@ -1,4 +1,4 @@
-"""The objects of a cluster that was exported before, to be written as one file."""
+"""Read existing kubectl exports, so that they can be saved as one snapshot."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -15,11 +15,11 @@ from gxsim.model.k8s.snapshot_header import Origin
 
 
 def exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[list[dict[str, Any]], Origin]:
-    """The objects in *paths* as a snapshot has them, and what the one among them says about itself.
+    """Read the objects in *paths*, and the header of any snapshot among them.
 
-    Unless they are to be anonymised, ConfigMaps and Secrets are not among them, only the Services that they name; other
-    kinds that gxsim does not read only with their metadata, as custom resources may hold passwords. Raises
-    ScenarioError for what is no object, and for files of two clusters.
+    Unless *anonymise* will follow, ConfigMaps and Secrets are reduced to the Services that they name. Kinds that gxsim
+    does not read are reduced to their metadata, as custom resources may hold passwords. Raise ScenarioError for
+    anything that is not an object, and for files from two clusters.
     """
     inputs = Inputs({}, whole=True)
     inputs.add(paths)
@@ -40,7 +40,7 @@ def exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[list[di
 
 
 def _without_contents(obj: dict[str, Any]) -> dict[str, Any]:
-    """*obj* as it is, or of a kind that gxsim does not read its name, labels and owners."""
+    """Reduce an object of a kind that gxsim does not read to its name, labels and owners."""
     if is_read(obj):
         return with_read_annotations(obj)
     metadata = {name: value for name, value in obj["metadata"].items() if name not in ("annotations", "managedFields")}

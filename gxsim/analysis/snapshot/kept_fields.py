@@ -1,11 +1,10 @@
-"""What an anonymised snapshot keeps: each field that gxsim reads, and what is done to its value; no other.
+"""The allowlist of an anonymised snapshot: each field that gxsim reads, and how its value is treated.
 
-One line per struct of the API. After the colon stands what is done to a value; ``[T]`` is a list of such values.
+Each entry describes one API struct as ``field:action`` pairs. ``[T]`` applies ``T`` to each element of a list.
 
-- nothing: a number, a truth value or a constant of the API, such as ``Running``, ``2Gi`` or a time, stays as it is
-- an action of ``values`` or ``access_values``, in lower case: the value is replaced, or only the part of it stays that
-  gxsim understands
-- another struct
+- No action keeps a number, a boolean, a timestamp or an API constant such as ``Running`` or ``2Gi``.
+- A lower-case action names a function in ``values`` or ``anonymise`` that replaces or reduces the value.
+- A capitalised action names another struct.
 """
 
 from functools import cache
@@ -246,7 +245,7 @@ ConfigMap: metadata:ObjectMeta data:texts
 Other: metadata:ObjectMeta
 """
 
-KINDS = frozenset(  # of the API that gxsim reads; other structs may have the name of another API's kind
+KINDS = frozenset(  # the kinds that gxsim reads; the other structs are not kinds
     """
     Pod Node Deployment ReplicaSet ReplicationController StatefulSet DaemonSet Job CronJob PersistentVolumeClaim
     PersistentVolume StorageClass CSINode CSIDriver CSIStorageCapacity Service Endpoints EndpointSlice
@@ -261,6 +260,6 @@ KINDS = frozenset(  # of the API that gxsim reads; other structs may have the na
 
 @cache
 def structs() -> dict[str, dict[str, str]]:
-    """Struct → field → what is done to its value."""
+    """Return the action for each field of each struct."""
     by_struct = parse_structs(_STRUCTS)
     return by_struct | dict.fromkeys(WORKLOADS, by_struct["Workload"])

@@ -49,6 +49,7 @@ class Connection:
 
     @property
     def flags(self) -> list[str]:
+        """The kubectl flags that select this connection."""
         flags = [f"--kubeconfig={self.kubeconfig}"] if self.kubeconfig else []
         # In a pod there is no context, and --request-timeout would disable the in-cluster configuration
         # (https://github.com/kubernetes/kubernetes/issues/93474). Only the limit on the process applies there.
@@ -181,6 +182,7 @@ class Kubectl:
         raise KubectlError(command, f"did not finish within {limit_s:g} s")
 
     def _reap(self, process: subprocess.Popen[bytes]) -> None:
+        """Stop tracking *process* and make sure that it has exited, killing it if necessary."""
         with self._lock:
             self._running.remove(process)
         _terminate(process)
@@ -210,10 +212,12 @@ def _read_stdout(process: subprocess.Popen[bytes], chunks: list[bytes]) -> None:
 
 
 def _read_messages(stderr: Path) -> list[str]:
+    """Return the non-empty lines of kubectl's stderr, without klog output."""
     lines = (line.strip() for line in stderr.read_text("utf-8", errors="replace").splitlines())
     return [line for line in lines if line and not _LOG_LINE.match(line)]
 
 
 def _summarise(lines: Sequence[str]) -> str:
+    """Join the last few distinct error lines into one message."""
     distinct = dict.fromkeys(line.removeprefix("error: ") for line in lines)
     return "; ".join([*distinct][-_MAX_MESSAGE_LINES:])

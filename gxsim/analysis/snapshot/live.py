@@ -14,7 +14,7 @@ from gxsim.util.memory_files import MemoryFile
 from gxsim.util.progress import LOAD, step
 from gxsim.util.shell_command import command_words
 
-LIVE_FILE = "<live>"  # where findings and errors name a file
+LIVE_FILE = "<live>"  # the file name shown in findings and errors
 
 
 def live_snapshot(connection: Connection, warn: Callable[[str], None], namespace: str = "") -> MemoryFile:
@@ -39,5 +39,5 @@ def list_cluster(connection: Connection, namespace: str, warn: Callable[[str], N
 
 def _read(connection: Connection, namespace: str, warn: Callable[[str], None]) -> bytes:
     objects, origin = list_cluster(connection, namespace, warn)
-    # Redacted although it is not saved: answers and pages can quote values.
+    # Redact even though nothing is saved, because reports can quote values.
     return b"".join(encode_snapshot(redact(objects).objects, origin))

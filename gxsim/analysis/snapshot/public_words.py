@@ -1,6 +1,6 @@
-"""What is no user's own: names of Kubernetes and of known software, which an anonymised snapshot keeps.
+"""The public words that an anonymised snapshot keeps: names from Kubernetes and well-known software.
 
-Answers depend on them. They stand in the tables of the parts that read them; what is below has no table of its own.
+Results depend on them. Most are imported from the modules that interpret them; the rest are listed here.
 """
 
 import re
@@ -9,11 +9,10 @@ from gxsim.analysis.placement.scale_down import DO_NOT_DISRUPT, SAFE, SCALE_DOWN
 from gxsim.kube.apiserver.kinds import KINDS
 from gxsim.kube.apiserver.pod_security import LATEST, LEVELS, MODES, NEWEST_MINOR, PREFIX
 from gxsim.kube.apiserver.pod_security_checks import DEFAULT_CAPABILITIES
-from gxsim.kube.controllers.common.deletion_order import DELETION_COST
+from gxsim.kube.controllers.common.deletion import DELETION_COST
 from gxsim.kube.controllers.common.names import CONTROLLER_LABELS
 from gxsim.kube.datastores.catalog import DATASTORES
-from gxsim.kube.kubelet.empty_dirs import SCRATCH, SCRATCH_NAMES, STATE_DIRECTORY
-from gxsim.kube.kubelet.host_paths import COMMON_DEVICES, SYSTEM
+from gxsim.kube.kubelet.empty_dirs import COMMON_DEVICES, SCRATCH, SCRATCH_NAMES, STATE_DIRECTORY, SYSTEM
 from gxsim.loader.control_plane.flags import PROCESSES
 from gxsim.loader.control_plane.nodes import API_SERVER, CONTROLLERS, ETCD_PROGRAMS, ROLES
 from gxsim.loader.objects.endpoints import LEADER, MANAGED_BY, MIRRORING, SERVICE_NAME, SKIP_MIRROR
@@ -35,15 +34,14 @@ from gxsim.model.k8s.network_policy import CLUSTER_KINDS
 from gxsim.model.k8s.node import SPOT
 from gxsim.model.k8s.pod import VPA_UPDATES
 from gxsim.model.k8s.release import AKS_LABEL
-from gxsim.model.k8s.storage_systems import SYSTEMS
-from gxsim.model.k8s.volume_drivers import DRIVERS
+from gxsim.model.k8s.volume_drivers import DRIVERS, SYSTEMS
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL, WEBHOOK_KINDS
 from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.dependencies.inferred import SELF_CONTAINED
 
 _QUORUMS = [datastore.quorum for datastore in DATASTORES if datastore.quorum]
 
-# Wherever they stand in a name: what Kubernetes itself names, and pods by whose names gxsim knows a program.
+# Kept wherever they occur in a name: names from Kubernetes, and pod names by which gxsim recognises a program.
 NAMES = (
     *("kube-system", "kube-public", "kube-node-lease", "default", "kubernetes"),
     *("system-cluster-critical", "system-node-critical", "default-scheduler", FARGATE_SCHEDULER),
@@ -55,7 +53,7 @@ NAMES = (
 _ANY = "|".join(sorted({re.escape(name) for name in NAMES}, reverse=True))
 IN_NAMES = re.compile(rf"((?<![A-Za-z0-9])(?:{_ANY})(?![A-Za-z0-9])|(?<=\.)svc(?:\.cluster\.local)?$)")
 
-PROGRAMS = frozenset((API_SERVER, *CONTROLLERS, *ETCD_PROGRAMS, *PROCESSES))  # names of containers
+PROGRAMS = frozenset((API_SERVER, *CONTROLLERS, *ETCD_PROGRAMS, *PROCESSES))  # container names
 
 OWN_KINDS = frozenset((*KINDS, *CLUSTER_KINDS, *READERS, *NAMED_ONLY, *WEBHOOK_KINDS, *TARGETS, *SHORT_NAMES))
 
@@ -66,7 +64,7 @@ _PLATFORMS = {  # as Go names them
     "arch": "amd64 arm64 arm 386 ppc64le s390x riscv64".split(),
 }
 _POLICY_VERSIONS = (LATEST, *(f"v1.{minor}" for minor in range(NEWEST_MINOR + 1)))  # any other counts as latest
-LABEL_VALUES = frozenset(  # a key and a value that say what a pod, a node, a namespace or an EndpointSlice is
+LABEL_VALUES = frozenset(  # (key, value) pairs that classify a pod, node, namespace or EndpointSlice
     (
         *(
             (f"{beta}kubernetes.io/{key}", name)
@@ -83,7 +81,7 @@ LABEL_VALUES = frozenset(  # a key and a value that say what a pod, a node, a na
     )
 )
 POD_INDEX = "apps.kubernetes.io/pod-index"
-# Taints of nodes by their conditions: kubernetes.io/docs/reference/labels-annotations-taints
+# Taints for node conditions: kubernetes.io/docs/reference/labels-annotations-taints
 _CONDITIONS = "not-ready unreachable unschedulable memory-pressure disk-pressure pid-pressure network-unavailable"
 _TAINTS = (
     *(f"node.kubernetes.io/{name}" for name in (*_CONDITIONS.split(), "out-of-service")),
@@ -108,7 +106,7 @@ KEYS = frozenset(
         *("app", "app.kubernetes.io/name", "app.kubernetes.io/instance", "app.kubernetes.io/component"),
     )
 )
-# Those of Kubernetes itself. Users make others below them, such as example.com.node-restriction.kubernetes.io.
+# Exact matches only, because users create subdomains such as example.com.node-restriction.kubernetes.io.
 DOMAINS = frozenset(domain for key in KEYS if (domain := key.rpartition("/")[0]).endswith("kubernetes.io"))
 
 # ---- paths ----------------------------------------------------------------------------------------------------------
@@ -119,18 +117,18 @@ DIRECTORIES = SCRATCH_NAMES | {
 
 # ---- images and variables -------------------------------------------------------------------------------------------
 
-IMAGES = sorted(  # shell patterns; the longest first, as that tells most
+IMAGES = sorted(  # shell patterns, the longest and most specific first
     {pattern for datastore in DATASTORES for pattern in datastore.images} | {"local-path-provisioner", *SELF_CONTAINED},
     key=len,
     reverse=True,
 )
-CONTROLLER_IMAGES = {  # an end of an image's name by which each ingress controller is known
+CONTROLLER_IMAGES = {  # the image suffix that identifies each ingress controller
     "nginx": "ingress-nginx/controller",
     "traefik": "traefik",
     "haproxy": "haproxy-ingress",
     "kong": "kong",
 }
-ROLE_VARIABLES = dict(quorum.role for quorum in _QUORUMS if quorum.role[0])  # and the role of members that vote
+ROLE_VARIABLES = dict(quorum.role for quorum in _QUORUMS if quorum.role[0])  # variable name: the role of voting members
 
 CAPABILITIES = DEFAULT_CAPABILITIES | frozenset(  # capabilities(7) of Linux
     """
@@ -145,14 +143,14 @@ VERSION = re.compile(r"v?\d+\.\d+\.\d+([+-](k3s|k0s|rke2r|gke|eks|aks)[\w.-]*)?"
 
 # ---- annotations and resources --------------------------------------------------------------------------------------
 
-ANNOTATIONS = (  # whose values are constants or numbers
+ANNOTATIONS = (  # their values are constants or numbers
     *(DELETION_COST, SKIP_MIRROR, *TOPOLOGY_MODES, "pv.kubernetes.io/bind-completed"),
     *(SAFE, SCALE_DOWN_DISABLED, DO_NOT_DISRUPT, COMPLETION_INDEX, INDEX_FAILURES),
     *("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"),
     DEFAULT_CLASS,
 )
-BARE_ANNOTATIONS = (LEADER, VPA_UPDATES)  # of which only the presence counts
-COUNTED = frozenset(kind.qualified_plural for kind in KINDS.values())  # after count/ in quotas
+BARE_ANNOTATIONS = (LEADER, VPA_UPDATES)  # only their presence matters
+COUNTED = frozenset(kind.qualified_plural for kind in KINDS.values())  # resources that follow count/ in quotas
 
 # ---- conditions, reasons, messages ----------------------------------------------------------------------------------
 
@@ -180,8 +178,8 @@ REASONS = frozenset(
     FailedIndexes MaxFailedIndexesExceeded SuccessPolicy
     """.split()
 )
-REFUSAL = re.compile("nodes are available|forbidden|denied|quota|not found")  # in messages that gxsim reads
-# Of the API server's admission, the scheduler's plugins and the controllers: what surrounds names in their messages.
+REFUSAL = re.compile("nodes are available|forbidden|denied|quota|not found")  # identifies the messages that gxsim reads
+# The fixed words in messages from admission, scheduler plugins and controllers.
 _MESSAGES = """
     0 nodes are available: node(s) had untolerated taint taints that the pod didn't tolerate, Insufficient cpu memory
     ephemeral-storage didn't match Pod's node affinity/selector pod anti-affinity affinity rules existing pods
@@ -205,7 +203,7 @@ _RESOURCE_BEFORE = re.compile(r"(cpu|memory|storage|pods|/[\w.-]+)=$")
 
 
 def is_of_message(part: str, before: str) -> bool:
-    """Whether *part* of a message is a word of Kubernetes', a resource or an amount; what stands *before* it tells."""
+    """Return True if *part* of a message is a Kubernetes word or an amount. *before* is the text preceding it."""
     if part in _MESSAGE_WORDS or _AMOUNT.fullmatch(part):
         return True
     return part.isdecimal() and _RESOURCE_BEFORE.search(before) is not None

@@ -52,6 +52,7 @@ def _key(obj: Object) -> Key:
 
 
 def _controller(obj: Object) -> Key | None:
+    """Return the key of the object's controlling owner, or None."""
     owners = obj["metadata"].get("ownerReferences")
     for owner in owners if isinstance(owners, list) else ():
         if isinstance(owner, dict) and owner.get("controller"):
@@ -60,6 +61,7 @@ def _controller(obj: Object) -> Key | None:
 
 
 def _owner_chain(key: Key, controllers: Mapping[Key, Key | None]) -> list[Key]:
+    """List *key* and its controllers, ending with the top-level one."""
     chain = [key]
     while (controller := controllers.get(chain[-1])) and controller not in chain:
         chain.append(controller)

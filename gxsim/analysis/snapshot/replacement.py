@@ -1,9 +1,9 @@
-"""Names and addresses of a cluster, marked for what will stand for them in a file that others may read.
+"""Assign pseudonyms to the words and IP addresses of a snapshot.
 
-Each word of a name has one replacement everywhere, such as ``e12``, so that names which belong together still do: the
-pod ``shop-0`` becomes ``t31-0``, and its claim ``logs-shop-0`` becomes ``l17-t31-0``. Replacements sort as the words
-do, also among the words that stay, because the scheduler of gxsim takes the first of equal nodes by name. So they are
-made last, when all words are known.
+Each word has one pseudonym everywhere, so related names stay related: the pod ``shop-0`` becomes ``t31-0``, and its PVC
+``logs-shop-0`` becomes ``l17-t31-0``. Pseudonyms sort like the original words, also relative to the words that are
+kept, because gxsim's scheduler breaks ties by node name. Words are therefore marked first, and replaced once all are
+known.
 """
 
 import re
@@ -20,60 +20,63 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.syntax import is_address
 from gxsim.kube.kubelet.empty_dirs import DATA_NAMES
 
-WORD_MARK, ADDRESS_MARK, END = "\ue000", "\ue001", "\ue002"  # for private use: no API server accepts them in a name
+WORD_MARK, ADDRESS_MARK, END = "\ue000", "\ue001", "\ue002"  # private-use characters, invalid in object names
 NETWORK_MARK = "\ue003"
 MARKED = re.compile(f"([{WORD_MARK}{ADDRESS_MARK}{NETWORK_MARK}])([^{END}]*){END}")
 WORD = re.compile(r"[^\W_]+")
 REPLACEMENT = re.compile(r"[a-z]+\d+")
-NUMBERED = re.compile(r"(.+)-(\d{1,3})")  # the member of a StatefulSet, or the like
-DATA, BACKUP = "-data", "-backup"  # end what stands for a word by which gxsim knows data, and copies of data
+NUMBERED = re.compile(r"(.+)-(\d{1,3})")  # a name with an ordinal, as in a StatefulSet
+DATA, BACKUP = "-data", "-backup"  # suffixes for the pseudonyms of words by which gxsim recognises data and backups
 
 
 @dataclass(frozen=True, slots=True)
 class Names:
-    """Marks names. Numbers of pods stay: of those of ``stateful_sets``, and of ``members`` by their whole name."""
+    """Marks the private words in names.
+
+    Ordinals are kept for pods of ``stateful_sets`` and for those in ``members``.
+    """
 
     stateful_sets: Collection[str]
     members: Collection[str]
     marked: dict[str, str] = field(default_factory=dict)
 
     def mark(self, text: str) -> str:
-        """*text* with each of its words marked, but for those of Kubernetes itself and of known software."""
+        """Return *text* with each word marked for replacement, except public words."""
         if text not in self.marked:
             member = NUMBERED.fullmatch(text)
             if member and self._is_member(text, member[1]):
                 self.marked[text] = f"{self.mark(member[1])}-{member[2]}"
             else:
-                parts = enumerate(IN_NAMES.split(text))  # every second one is public
+                parts = enumerate(IN_NAMES.split(text))  # odd parts are public
                 self.marked[text] = "".join(part if i % 2 else WORD.sub(_marked, part) for i, part in parts)
         return self.marked[text]
 
     def _is_member(self, text: str, without_number: str) -> bool:
-        """Whether *text* is the name of a member, or ends in one: claims are named after their pods."""
+        """Return True if *text* is or ends in the name of a pod with an ordinal, as PVC names do."""
         return any(end in self.members for end in _ends(text)) or any(
             end in self.stateful_sets for end in _ends(without_number)
         )
 
 
 def _ends(text: str) -> Iterator[str]:
-    """*text* itself, and what stands behind each of its hyphens."""
+    """Yield *text* and each suffix of it that follows a hyphen."""
     parts = text.split("-")
     return ("-".join(parts[index:]) for index in range(len(parts)))
 
 
 def mark_word(text: str) -> str:
-    """All of *text* as one word: it tells no more than whether it is the same as another."""
+    """Mark all of *text* as one word, which reveals only whether it equals another."""
     return f"{WORD_MARK}{text}{END}" if text else text
 
 
 def mark_address(text: str) -> str:
-    """An IP address; one that means the machine itself, or all addresses, stays."""
+    """Mark an IP address, unless it is a loopback or unspecified one. Raise ValueError if it is no address."""
     ip = ip_address(text)
     return text if ip.is_loopback or ip.is_unspecified else f"{ADDRESS_MARK}{ip}{END}"
 
 
 def mark_network(text: str) -> str:
-    """The first address of a range; the addresses that are in it stay so."""
+    """Mark the first address of a CIDR range, so that the addresses in that range stay in it."""
     return f"{NETWORK_MARK}{ip_address(text)}{END}"
 
 
@@ -85,11 +88,11 @@ def _marked(word: re.Match[str]) -> str:
 
 
 def replacements(text: str, known: Mapping[str, str]) -> dict[str, str]:
-    """What stands for each marked word and address of *text*, and for those that are *known* from another snapshot."""
+    """Map each marked word and address in *text* to a pseudonym, keeping those that are already *known*."""
     marked = set(MARKED.findall(text))
-    found = {(mark, word) for mark, word in marked if word not in known}
-    words = [word for mark, word in found if mark == WORD_MARK]
-    addresses = sorted({word for mark, word in found if mark != WORD_MARK}, key=_in_order)
+    unassigned = {(mark, word) for mark, word in marked if word not in known}
+    words = [word for mark, word in unassigned if mark == WORD_MARK]
+    addresses = sorted({word for mark, word in unassigned if mark != WORD_MARK}, key=_in_order)
     result = dict(known)
     result |= {word: f"{new}{_ending(word)}" for word, new in _between_others(words, known)}
     if any(mark == NETWORK_MARK for mark, _ in marked):
@@ -99,11 +102,12 @@ def replacements(text: str, known: Mapping[str, str]) -> dict[str, str]:
 
 
 def _ending(word: str) -> str:
+    """Return the suffix that keeps a word recognisable as data or as a backup; empty for other words."""
     return DATA if word.endswith(DATA_NAMES) else BACKUP if BACKUP in word else ""
 
 
 def _between_others(words: Collection[str], known: Mapping[str, str]) -> Iterator[tuple[str, str]]:
-    """Each of *words* with a replacement that sorts among those of others as the word does among the others."""
+    """Yield each of *words* with a pseudonym that keeps its sort order relative to public and *known* words."""
     others = {name: name for name in _separating()}
     others |= {word: match[0] for word, new in known.items() if (match := REPLACEMENT.match(new))}
     taken, low, group = {*words, *known}, "", list[str]()
@@ -117,7 +121,7 @@ def _between_others(words: Collection[str], known: Mapping[str, str]) -> Iterato
 
 
 def _numbered(number: int, low: str, high: str, taken: Collection[str]) -> Iterator[str]:
-    """So many new words between *low* and *high*, empty for no bound; none of them is one of the words *taken*."""
+    """Return *number* ascending pseudonyms between *low* and *high* (empty for no bound) that are not *taken*."""
     if REPLACEMENT.fullmatch(low):
         first = _before(low, high)
     elif REPLACEMENT.fullmatch(high):
@@ -132,20 +136,23 @@ def _numbered(number: int, low: str, high: str, taken: Collection[str]) -> Itera
 
 
 def _before(begin: str, high: str) -> str:
-    """What sorts between *begin* and *high* with any number behind it: ``x120`` after ``x12`` and before ``x121``."""
+    """Return a prefix that sorts between *begin* and *high* whatever digits follow it.
+
+    For example, ``x120`` lies between ``x12`` and ``x121``.
+    """
     rest = high.removeprefix(begin) if high.startswith(begin) else ""
     return begin + "0" * (len(rest) - len(rest.lstrip("0")) + 1)
 
 
 def _letters(low: str, high: str) -> str:
-    """The shortest letters that with any number sort between *low* and *high*; empty if that takes more than two."""
+    """Return one or two letters that, followed by any digits, sort between *low* and *high*; empty if none do."""
     candidates = ("".join(letters) for length in (1, 2) for letters in product(ascii_lowercase, repeat=length))
-    return next((own for own in candidates if low < f"{own}0" and (not high or f"{own}:" < high)), "")
+    return next((prefix for prefix in candidates if low < f"{prefix}0" and (not high or f"{prefix}:" < high)), "")
 
 
 @cache
 def _separating() -> tuple[str, ...]:
-    """The names that stay, without those that follow another one so closely that no short word fits between them."""
+    """Return the public names that bound pseudonyms, skipping those too close to their predecessor to fit one."""
     names = [""]
     for name in sorted(NAMES):
         if _letters(names[-1], name):
@@ -154,7 +161,7 @@ def _separating() -> tuple[str, ...]:
 
 
 def filled(text: str, replacements: Mapping[str, str]) -> str:
-    """*text* with the replacement of each marked word and address."""
+    """Replace each marked word and address in *text* with its pseudonym."""
     return MARKED.sub(lambda match: replacements[match[2]], text)
 
 
@@ -164,18 +171,19 @@ def _in_order(address: str) -> Any:
 
 
 def _address(original: str, number: int) -> str:
-    """The *number*-th address of a private network: RFC 1918, or RFC 4193 where *original* is of version 6."""
+    """Return the *number*-th private address of the same family as *original* (RFC 1918 or RFC 4193)."""
     first = "fd00::" if ip_address(original).version == 6 else "10.0.0.0"
     return str(ip_address(first) + number)
 
 
 def _with_same_prefixes(addresses: Sequence[str], known: Mapping[str, str]) -> dict[str, str]:
-    """What stands for *addresses*, so that any two have as many first bits in common as before, and nothing else.
+    """Assign prefix-preserving pseudonyms: any two *addresses* share as many leading bits as before.
 
-    Where two part first, the lower goes on as 10.0.0.0 or fd00:: does. Raises ScenarioError where the *known* ones
-    were not replaced in this way.
+    Where two first differ, the lower one continues like 10.0.0.0 or fd00::. Raise ScenarioError if the *known*
+    pseudonyms were not assigned in this way.
     """
-    flips: dict[tuple[int, int, int], int] = {}  # by version, length and bits of a prefix: whether the next bit changes
+    # whether the bit after a prefix flips, by (IP version, remaining bits, prefix)
+    flips: dict[tuple[int, int, int], int] = {}
 
     def replaced(original: str, wanted: str) -> str:
         ip, like, bits = ip_address(original), int(ip_address(wanted)), 0

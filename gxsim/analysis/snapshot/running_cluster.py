@@ -146,6 +146,7 @@ class _Lister:
         return list(batches.values())
 
     def _list_batch(self, kinds: Kinds) -> dict[ExportedKind, _Listing]:
+        """List *kinds* in one kubectl call. Forbidden or unknown kinds are marked as skipped; other errors raise."""
         selector = [f"--field-selector={kinds[0].fields}"] if kinds[0].fields else []
         # No API groups: kubectl would first read networkpolicies.networking.k8s.io as version "networking" of k8s.io
         # and repeat discovery. Built-in kinds take precedence anyway.
@@ -226,6 +227,7 @@ class _Lister:
         return uids
 
     def _scope(self, fixed_namespace: str = "") -> str:
+        """Return the kubectl flag for *fixed_namespace*, or else for the requested namespace or all of them."""
         namespace = fixed_namespace or self.namespace or EVERY
         return "--all-namespaces" if namespace == EVERY else f"--namespace={namespace}"
 

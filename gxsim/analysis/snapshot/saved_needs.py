@@ -1,4 +1,4 @@
-"""Which Services the workloads name, kept in an annotation where a snapshot drops the settings that name them."""
+"""Save each workload's dependencies in an annotation, because a snapshot drops the settings that reveal them."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -18,9 +18,9 @@ Object = dict[str, Any]
 
 
 def with_saved_needs(objects: Sequence[Object], *, complete: bool) -> list[Object]:
-    """*objects*, their workloads and bare pods with the Services that only ConfigMaps and Secrets among them name.
+    """Annotate workloads and bare pods with the Services that only their ConfigMaps and Secrets name.
 
-    With *complete* they have all Services that they name, as all settings are to be dropped.
+    With *complete*, record every Service that they name, because all their settings will be dropped.
     """
     services, configurations = list(_services(objects)), configurations_of(objects)
     if not complete and not (services and configurations):
@@ -34,7 +34,7 @@ def with_saved_needs(objects: Sequence[Object], *, complete: bool) -> list[Objec
             result.append(obj)
             continue
         name = obj["metadata"]["name"]
-        references = [own for own in full.of(template, name) if own.namespace]
+        references = [reference for reference in full.of(template, name) if reference.namespace]
         if not complete:
             references = _difference(references, bare.of(replace(template, saved_needs="{}"), name))
         saved = Saved(tuple(references), complete)
@@ -43,21 +43,27 @@ def with_saved_needs(objects: Sequence[Object], *, complete: bool) -> list[Objec
 
 
 def _difference(references: Sequence[Reference], visible: Sequence[Reference]) -> list[Reference]:
-    """What has to be said to get *references* from those that stay *visible*."""
-    named = {(own.namespace, own.name) for own in references}
-    wrong = (own for own in visible if own.namespace and (own.namespace, own.name) not in named)
-    return [*(own for own in references if own not in visible), *(replace(own, kind=WRONG) for own in wrong)]
+    """Return what must be saved to recover *references* from those still *visible*: additions and corrections."""
+    named = {(reference.namespace, reference.name) for reference in references}
+    wrong = (
+        reference for reference in visible if reference.namespace and (reference.namespace, reference.name) not in named
+    )
+    return [
+        *(reference for reference in references if reference not in visible),
+        *(replace(reference, kind=WRONG) for reference in wrong),
+    ]
 
 
 def _services(objects: Sequence[Object]) -> Iterator[Service]:
+    """Yield the Services among *objects*, skipping invalid ones."""
     for obj in objects:
         if obj["kind"] == "Service" and obj.get("apiVersion") == "v1":
-            with suppress(*READ_ERRORS):  # the loader says what is wrong with it
+            with suppress(*READ_ERRORS):  # the loader reports it
                 yield service(_in_namespace(obj))
 
 
 def _template(obj: Object, present: set[tuple[str, str, str]]) -> PodTemplate | None:
-    """The template of a workload or a pod, unless it has that of a controller which is *present*."""
+    """Return the pod template of a workload or pod, or None if it is invalid or its controller is *present*."""
     if obj["kind"] not in (*WORKLOADS, "Pod"):
         return None
     with suppress(*READ_ERRORS):
@@ -68,6 +74,7 @@ def _template(obj: Object, present: set[tuple[str, str, str]]) -> PodTemplate | 
 
 
 def _in_namespace(obj: Object) -> Mapping[str, Any]:
+    """Return *obj* with its namespace set explicitly."""
     return {**obj, "metadata": {**obj["metadata"], "namespace": namespace_of(obj)}}
 
 

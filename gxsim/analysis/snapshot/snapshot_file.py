@@ -1,4 +1,4 @@
-"""The file of a snapshot: a List as kubectl prints it, with one object in each line."""
+"""Write a snapshot as a kubectl-style JSON List with one object per line, and keep the file of ``--names``."""
 
 import zlib
 from collections.abc import Iterable, Iterator, Sequence
@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 
 from gxsim.errors import ScenarioError
+from gxsim.loader.files.files import text_of
 from gxsim.model.k8s.snapshot_header import FIELD, Origin
 from gxsim.util.atomic_write import write_file as write_whole
 
@@ -15,44 +16,41 @@ SUFFIXES = (".json", ".json.gz")
 
 
 def check_name(path: Path) -> None:
-    """Raise ScenarioError if no snapshot can have the name of *path*."""
+    """Raise ScenarioError unless *path* has the suffix of a snapshot."""
     if not path.name.endswith(SUFFIXES):
         raise ScenarioError(str(path), f"the file name must end in {' or '.join(SUFFIXES)}; use - for standard output")
 
 
 def write_file(objects: Sequence[Any], origin: Origin, path: Path, *, private: bool = False) -> None:
-    """Write *objects* and their *origin* to *path*, compressed if it ends in .gz; raises ScenarioError.
-
-    Only its owner may read a *private* file.
-    """
+    """Write a snapshot to *path*, gzipped if it ends in .gz. Only its owner can read a *private* file."""
     write_lines(encode_snapshot(objects, origin), path, private=private)
 
 
 def write_lines(lines: Iterable[bytes], path: Path, *, private: bool = False) -> None:
-    """Write *lines* in the same way."""
+    """Write *lines* to *path* atomically, gzipped if it ends in .gz. Raise ScenarioError if that fails."""
     write_whole(path, _compressed(lines) if path.suffix == ".gz" else lines, private=private)
 
 
 def _compressed(lines: Iterable[bytes]) -> Iterator[bytes]:
-    compressor = zlib.compressobj(wbits=zlib.MAX_WBITS | 16)  # | 16: as a gzip file
+    compressor = zlib.compressobj(wbits=zlib.MAX_WBITS | 16)  # 16 selects the gzip format
     yield from map(compressor.compress, lines)
     yield compressor.flush()
 
 
 def write_stream(objects: Sequence[Any], origin: Origin, descriptor: int) -> None:
-    """Write *objects* and their *origin* to an open file, such as standard output; raises ScenarioError."""
+    """Write a snapshot to an open file descriptor, such as stdout. Raise ScenarioError if that fails."""
     try:
         with open(descriptor, "wb", closefd=False) as file:
             file.writelines(encode_snapshot(objects, origin))
     except BrokenPipeError:
-        raise  # the reader has enough
+        raise  # the reader closed the pipe, which is no error
     except OSError as error:
         raise ScenarioError("standard output", f"cannot be written: {error.strerror}") from None
 
 
 def encode_snapshot(objects: Sequence[Any], origin: Origin) -> Iterator[bytes]:
     """Yield the lines of a JSON List: the *origin*, then one line per object."""
-    about = {
+    header = {
         "time": origin.time,
         "context": origin.context,
         "cluster": origin.cluster,
@@ -62,9 +60,25 @@ def encode_snapshot(objects: Sequence[Any], origin: Origin) -> Iterator[bytes]:
         "format": origin.format,
     }
     if origin.api_versions:
-        about["apiVersions"] = origin.api_versions
-    head = msgspec.json.encode({"apiVersion": "v1", "kind": "List", "metadata": {FIELD: about}})
+        header["apiVersions"] = origin.api_versions
+    head = msgspec.json.encode({"apiVersion": "v1", "kind": "List", "metadata": {FIELD: header}})
     yield head[:-1] + b',"items":[\n'
     for index, obj in enumerate(objects, 1):
         yield msgspec.json.encode(obj) + (b",\n" if index < len(objects) else b"\n")
     yield b"]}\n"
+
+
+def read_names(path: Path) -> dict[str, str]:
+    """Read a ``--names`` file as a map from original word to pseudonym; empty if it does not exist yet."""
+    try:
+        names = msgspec.json.decode(text_of(path), type=dict[str, str]) if path.exists() else {}
+    except msgspec.DecodeError as error:
+        problem = f"expected a new file, or one written by --names: {error}"
+        raise ScenarioError(str(path), problem) from None
+    return {word: replacement for replacement, word in names.items()}
+
+
+def write_names(replacements: dict[str, str], path: Path) -> None:
+    """Save *replacements* as a private ``--names`` file that maps each pseudonym to its original word."""
+    names = {replacement: word for word, replacement in sorted(replacements.items(), key=lambda pair: pair[1])}
+    write_lines([msgspec.json.format(msgspec.json.encode(names), indent=1), b"\n"], path, private=True)
