@@ -105,12 +105,12 @@ class NodeSwap:
         if lacking:
             return " and ".join(lacking)
         new_cost, old_cost = (money(cost["cost_per_month"], cost["currency"]) for cost in (new, old))
-        costs = f"they cost {new_cost} a month{'' if new['currency'] else ' in no currency'} and the workers {old_cost}"
+        costs = f"they cost {new_cost} a month{'' if new['currency'] else ' (no currency)'} and the workers {old_cost}"
         if not old["currency"]:
-            return f"{costs} in no currency; write the shape's price= without one, or {new['currency']} behind theirs"
+            return f"{costs} (no currency); remove {new['currency']} from the shape, or add it to the node prices"
         if new["currency"] or not (price := checked_price(self.new[0])):
-            return f"{costs}; give the shape its price for an hour in {old['currency']}: price=…{old['currency']}"
-        return f"{costs}; write price={price.per_hour:g}{old['currency']} in the shape"
+            return f"{costs}; set the shape's hourly price in {old['currency']}: price=…{old['currency']}"
+        return f"{costs}; set price={price.per_hour:g}{old['currency']} in the shape"
 
 
 def _daemon_sets(state: ClusterState, nodes: Sequence[Node]) -> set[str]:

@@ -147,7 +147,8 @@ def _fix_workload(case: Case, target: Target, fixes: Sequence[Fix]) -> Case:
     effect = f"gives it {'; '.join(EFFECTS[kind] for kind in kinds)}"
     if FixKind.REPLICA in kinds and workload.replicas < 2:
         cluster = replace(cluster, with_standby=cluster.with_standby | {workload.key})
-        effect += _standby_assumption(workload, case.model)
+        if assumption := _standby_assumption(workload, case.model):
+            effect = "; ".join([assumption, *(EFFECTS[kind] for kind in kinds if kind != FixKind.REPLICA)])
     if FixKind.FAST_EVICTION in kinds:
         cluster = _shorten_tolerations(cluster, workload)
     # Only the patched objects are loaded again; reloading the whole input would dominate the cost of a trial.
@@ -191,8 +192,8 @@ def _merge(cluster: Cluster, patched: Cluster, target: Target, kinds: Collection
 
 
 def _is_running(cluster: Cluster, workload: Workload) -> bool:
-    """Return True if the pods come from a snapshot, so that a change needs a rollout."""
-    return bool(workload.uid and cluster.pods) or any(pod.uid for pod in cluster.pods)
+    """Return True if the pods come from a snapshot or an earlier change, so that a fix needs a rollout."""
+    return bool(workload.uid and cluster.pods) or any(pod.uid or (pod.owner and pod.node_name) for pod in cluster.pods)
 
 
 def _standby_assumption(workload: Workload, model: Model) -> str:
@@ -200,8 +201,8 @@ def _standby_assumption(workload: Workload, model: Model) -> str:
     store = store_in_force(model.stores, workload.namespace, workload.name)
     if store.pods_with_data if store else not workload.claim_templates:
         return ""
-    assumption = "; the second is assumed to be a standby, for which the application has to replicate its data"
-    return f"{assumption}; according to the Model, it does not yet" if store and not store.replicas else assumption
+    assumption = "adds a pod, assumed to be a standby with replicated data"
+    return f"{assumption}, which the Model lacks" if store and not store.replicas else assumption
 
 
 def _current_placement(

@@ -163,7 +163,7 @@ def _workload_caveats(search: FixSearch, advice: Advice, target: Target) -> Iter
     elif search.candidates.selects_primary(subject, workload):
         store = store_in_force(search.case.model.stores, target.namespace, target.name)
         missing = "replication and failover" if store and not store.replicas else "failover"
-        yield f"set up {missing} (1 of {workload.replicas} pods serves)"
+        yield f"set up {missing}: only the primary pod serves"
     if broken := search.broken_pods(subject, target):
         names = [f"{state.pod_names[pod]} on {state.nodes[node].name}" for pod, node in broken.items()]
         yield f"first repair {listed(names, 2)} (not Ready before the failure)"

@@ -57,7 +57,7 @@ def budget_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], p
     operator = check_edit(pdb)
     edit = f"relax PDB {pdb.name} through {operator.object}" if operator else f"edit PDB {pdb.name}"
     if failure := budget_status(state, pdb).failure:
-        return Remedy(f"{edit}: only a minAvailable that is a number works here, as {failure}")
+        return Remedy(f"{edit}: minAvailable must be an integer here, because {failure}")
     if not state.pod_ready[pod]:  # unhealthyPodEvictionPolicy in pkg/registry/core/pod/storage/eviction.go
         repair = "repair the pod, which is not Ready"
         if operator or pdb.unhealthy_pod_eviction_policy == "AlwaysAllow":

@@ -10,6 +10,7 @@ import numpy as np
 
 from gxsim.analysis.core.runner import Loss, Start
 from gxsim.analysis.outage.outages import CHANCE_S, Outages, Subject
+from gxsim.analysis.placement.unschedulable import why_no_node_fits
 from gxsim.analysis.remediation.safety import check_recovery, find_backup
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.node.pod_gc import OUT_OF_SERVICE_KEY
@@ -22,6 +23,7 @@ from gxsim.model.k8s.cluster import Volume
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.storage import Backup
 from gxsim.simulation.dependencies.endpoints import since
+from gxsim.simulation.reasons import Reason
 from gxsim.simulation.results.services import spent
 from gxsim.util.units import human_duration, listed
 
@@ -86,6 +88,13 @@ class Stranded(NamedTuple):
     marked_s: float
 
 
+@dataclass(frozen=True, slots=True)
+class Risks(Joined):
+    """The cell ``risk``. If the action is useless because no node takes the new pod, ``misfit`` says why."""
+
+    misfit: Reason | None = None
+
+
 def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Callable[[], Start], spec: Loss) -> Table:
     """Simulate and tabulate the recovery actions for the *subjects* with pods on NotReady nodes.
 
@@ -118,6 +127,8 @@ def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Cal
         for subject, stranded in targets.items():
             backup = _backup(before, stranded) if action == RESTORE else None
             risks = _risks(action, backup, is_lost=_is_lost(before.state, stranded))
+            warnings = (*risks, *_left_to_do(action, before.state, stranded), *worse)
+            misfit = _find_misfit(start, after, subject, stranded) if after.down_s(subject, at_s) == inf else None
             results[subject] = {
                 "object": subject.name,
                 "kind": subject.kind,
@@ -129,7 +140,7 @@ def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Cal
                 "left_with_action_s": _finite(after.down_s(subject, at_s)),
                 "restore_s": max(backup.restore_s) if backup else None,
                 "commands": _script(action, before.state, stranded.pods),
-                "risk": Joined((*risks, *_left_to_do(action, before.state, stranded), *worse), "; "),
+                "risk": Risks(warnings, "; ", misfit),
             }
         return results
 
@@ -154,6 +165,14 @@ def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Cal
     return RECOVERY_ACTIONS.table(
         row | {"is_best": row is _best(subject_rows)} for subject_rows in rows.values() for row in subject_rows
     )
+
+
+def _find_misfit(start: Start, after: Outages, subject: Subject, stranded: Stranded) -> Reason | None:
+    """Say why a replacement pod of *subject* is still Pending at the end of the run *after* an action."""
+    pending = set(after.state.pending_pods()).intersection(after.pods.get(subject, ()))
+    if not pending:
+        return None
+    return why_no_node_fits(after.state, start.case.profile, min(pending), set(_node_names(after.state, stranded.pods)))
 
 
 def taint_command(node: str) -> list[str]:

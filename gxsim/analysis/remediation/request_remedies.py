@@ -122,7 +122,7 @@ def _short_grace(health: Health, endpoints: Endpoints) -> Iterator[tuple[str, st
         template = state.templates[state.pod_template[pod]]
         sleep_s = min(max((container.pre_stop_s for container in template.containers), default=0.0), grace_s)
         if pod in signals_s and grace_s - sleep_s - 1e-6 <= end_s - signals_s[pod] < np.inf:
-            finding = f"a grace period of {human_duration(grace_s)}, after which pods are killed with requests in them"
+            finding = f"a grace period of {human_duration(grace_s)}, after which pods are killed mid-request"
             sleep = f"the preStop sleep of {human_duration(sleep_s)} plus " if sleep_s else ""
             remedy = f"raise terminationGracePeriodSeconds above {sleep}the longest request"
             root = root_of(state, pod)

@@ -26,7 +26,7 @@ from gxsim.monitoring.scrape.replicas import needed_replicas, pods_of
 from gxsim.simulation.faults.injections import fault_name
 from gxsim.util.units import listed
 
-NO_RULES = "it has no alerting rule; add a rule file or PrometheusRule objects with -f"
+NO_RULES = "contains no alerting rules; add a rule file or PrometheusRule objects with -f"
 MOST_CAUSES = 3
 MOST_REPLAYS = 20  # runs with fewer faults, to find the cause of an alert
 
@@ -134,7 +134,7 @@ def _why_no_rules(setup: MonitoringSetup) -> Iterator[str]:
     yield from (f"{note.subject}: {note.reason}." for note in causes[:MOST_CAUSES])
     if setup.exports:
         options = " ".join(f"-f {file}" for file in setup.exports)
-        yield f"To use those of the cluster, save them and add {options}:"
+        yield f"To use the cluster's rules, export them and add {options}:"
         yield from (f"  {command}" for command in setup.exports.values())
     elif not causes:
         yield "You can also pass the ConfigMap from which Prometheus reads its rules."

@@ -138,7 +138,7 @@ def observe(tables: Tables, measure: str, argument: str) -> tuple[float | None, 
 
 def may_fail_remark(names: Sequence[str]) -> str:
     """Return the caveat that a measure leaves out the time in which the named objects are only at risk."""
-    return f"{listed(names, 3)} may fail beyond that, which is not counted"
+    return f"time at risk is not counted for {listed(names, 3)}"
 
 
 def _need_an_end(tables: Tables, expectation: Expectation, observed: float | str) -> None:

@@ -1,4 +1,4 @@
-"""``gxsim advise``: what other nodes and lower requests must not do, and what their gains depend on."""
+"""``gxsim advise``: the harm that rules out node changes and lower requests, and their caveats."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -153,11 +153,11 @@ def test_the_reason_why_no_node_can_go_is_that_of_size(count, cpu, reason):
 @pytest.mark.parametrize(
     ("own", "price", "said"),
     [
-        ("1 USD", "0.1", "146 a month in no currency and the workers 1,460 USD; write price=0.1USD in the shape"),
+        ("1 USD", "0.1", "146 a month (no currency) and the workers 1,460 USD; set price=0.1USD in the shape"),
         (
             "1 USD",
             "0.1EUR",
-            "EUR a month and the workers 1,460 USD; give the shape its price for an hour in USD: price=…USD",
+            "EUR a month and the workers 1,460 USD; set the shape's hourly price in USD: price=…USD",
         ),
         ("", "0.1", "n0 and n1 is unknown (set the Node annotation gxsim/price)"),
     ],

@@ -447,7 +447,7 @@ def test_the_command_prints_the_tables_of_the_function(scenario):
 
 def test_an_input_without_rules_is_refused(tmp_path):
     (tmp_path / "shop.json").write_text(json.dumps(workload("cart", "shop/cart:1", "c")))
-    with pytest.raises(gxsim.ScenarioError, match="it has no alerting rule; add a rule file"):
+    with pytest.raises(gxsim.ScenarioError, match="contains no alerting rules; add a rule file"):
         gxsim.alerts(tmp_path / "shop.json", node_shapes="cpu=4,memory=8Gi")
 
 

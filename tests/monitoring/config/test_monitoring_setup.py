@@ -254,8 +254,8 @@ def test_a_snapshot_without_rules_is_refused_with_the_command_on_its_own_line(tm
     command = [sys.executable, "-m", "gxsim", "alerts", "-f", tmp_path / "cluster.json"]
     lines = subprocess.run(command, capture_output=True, text=True).stderr.splitlines()
     assert lines[-3:] == [
-        "error: the input: it has no alerting rule; add a rule file or PrometheusRule objects with -f",
-        "To use those of the cluster, save them and add -f monitoring.yaml:",
+        "error: the input: contains no alerting rules; add a rule file or PrometheusRule objects with -f",
+        "To use the cluster's rules, export them and add -f monitoring.yaml:",
         "  kubectl get prometheuses,prometheusrules,servicemonitors,podmonitors,probes,alertmanagers,"
         "alertmanagerconfigs -A -o yaml > monitoring.yaml",
     ]
