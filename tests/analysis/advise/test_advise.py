@@ -1,4 +1,4 @@
-"""``gxsim advise``: each printed command shows its figure, harm is no advice, and what is not tried is said."""
+"""``gxsim advise``: printed commands reproduce each benefit, and harmful or untried changes are explained."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""Kinds that an answer depends on and the input lacks: the answer says what is unknown without them."""
+"""Results say what is unknown if the input lacks a kind that they depend on."""
 
 import gzip
 import json

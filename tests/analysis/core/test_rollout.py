@@ -1,4 +1,4 @@
-"""Manifests that change a live workload: its pods are replaced as far as its controller gets."""
+"""Manifests that change a live workload are rolled out as far as its controller gets."""
 
 import json
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""``gxsim lose``: who has no ready endpoint after a loss, for how long and why, and how objects are named."""
+"""``gxsim lose``: what goes down after a failure, for how long and why, and how targets are named."""
 
 import json
 import math

@@ -1,4 +1,4 @@
-"""Workloads whose pods compete for room: the list of them is complete, and has only those that chance decides about."""
+"""The workloads that compete for capacity are exactly those whose outcome depends on scheduling order."""
 
 import random
 from itertools import permutations

@@ -1,4 +1,4 @@
-"""Services of a role, such as a database's primary: something labels one of a workload's pods at run time."""
+"""Services that select a role, such as a database primary, which is labelled at run time."""
 
 from pathlib import Path
 

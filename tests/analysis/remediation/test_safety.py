@@ -5,8 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.core.runner import Start
 from gxsim.analysis.drain.blockers import LOST_MAJORITY, REMEDIES, SATISFY_POD_RULES, SPREAD_MEMBERS
-from gxsim.analysis.remediation.fixes import parse_fixes
-from gxsim.analysis.remediation.objections import Code
+from gxsim.analysis.remediation.fixes import Code, parse_fixes
 from gxsim.analysis.remediation.safety import check_fixes
 from tests.support import builders as k8s
 

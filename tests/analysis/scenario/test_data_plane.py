@@ -1,4 +1,4 @@
-"""A run's leaders and ledger: they follow the Timeline, keep count, and tell the story of two lost nodes."""
+"""Leader elections and the ledger follow the Timeline and conserve writes, also when two nodes fail."""
 
 import numpy as np
 import pytest

@@ -1,4 +1,4 @@
-"""Same seed, same bytes: a run can always be produced again, and another seed is another run."""
+"""The same seed reproduces a run byte for byte, and another seed gives another run."""
 
 import hashlib
 import os

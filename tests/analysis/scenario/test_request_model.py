@@ -1,4 +1,4 @@
-"""``gxsim paths`` without a Model: where users come in, what a request calls, and the rates."""
+"""``gxsim paths`` without a Model: entry points, the calls of a request, and rates."""
 
 from dataclasses import replace
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""An anonymised snapshot: nothing of its owner is left in it, and gxsim answers as before."""
+"""An anonymised snapshot has no private names or values, and gives the same results."""
 
 import gzip
 import json

@@ -1,4 +1,4 @@
-"""The score of ``gxsim survive``: worked out by hand, against whole runs and ``lose``, as a badge and in the gate."""
+"""The score of ``gxsim survive``: against hand calculations, full runs and ``lose``, as a badge and in CI."""
 
 import json
 import shlex
@@ -183,7 +183,7 @@ def test_past_its_limits_survive_says_so_and_plays_when_asked(tmp_path: Path, mo
 
 
 def test_the_other_tables_play_no_standard_failure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delattr("gxsim.analysis.survive.scoring.score_of")
+    monkeypatch.delattr("gxsim.analysis.survive.score_gains.score_of")
     assert len(gxsim.survive(written(tmp_path, SHOP, nodes="ab"), sizes=1).tables["survival"]) == 2
 
 

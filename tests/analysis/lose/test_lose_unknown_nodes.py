@@ -1,4 +1,4 @@
-"""Snapshots that have the pods of some namespaces only: where the others run is unknown, not safe."""
+"""If a snapshot has the pods of only some namespaces, the effect on the others is unknown."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""A loss for which the room suffices leaves no pod Pending when it is played."""
+"""A node failure that passes the precheck leaves no pod Pending in the simulation."""
 
 import dataclasses
 

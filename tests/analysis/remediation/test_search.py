@@ -1,4 +1,4 @@
-"""The advice of ``gxsim lose`` and ``gxsim run``: each gain is simulated, and its command shows it."""
+"""Each fix that ``lose`` and ``run`` advise is simulated, and its printed command reproduces the benefit."""
 
 import json
 import re
@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.outage.outages import Outages
 from gxsim.analysis.remediation import advice_tables
-from gxsim.analysis.remediation.objections import Code
+from gxsim.analysis.remediation.fixes import Code
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from tests.support.cases.remediation import STORE, store

@@ -1,4 +1,4 @@
-"""Pods that run without being Ready when a snapshot is taken: which of them become ready, and what is assumed."""
+"""Pods that are running but not Ready in a snapshot: which become ready, and what is assumed."""
 
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A snapshot starts exactly as it is: pods, owners, nodes."""
+"""The initial state reproduces a snapshot exactly: its pods, owners and nodes."""
 
 from dataclasses import replace
 from typing import Any

@@ -1,4 +1,4 @@
-"""The tables of a run cost no more for each node of a large cluster than for each node of a small one."""
+"""The time to build a run's tables grows no faster than the number of nodes."""
 
 from pathlib import Path
 

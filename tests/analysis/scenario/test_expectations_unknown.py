@@ -1,4 +1,4 @@
-"""No expectation holds, and no copy fits, by what is not known or by a webhook that is gone."""
+"""Unknown values satisfy no expectation, and no replica fits while a required webhook is down."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""Pods that do some work once and end, as those of a build: nothing replaces them, and no client misses them."""
+"""Run-to-completion pods, such as builds, are not replaced, and their failure is no outage."""
 
 from pathlib import Path
 from typing import Any

@@ -1,4 +1,4 @@
-"""One start and several futures of it: they share nothing, and each equals a run of the same faults."""
+"""Runs from one initial state are independent, and each equals a separate run with the same faults."""
 
 from dataclasses import replace
 from pathlib import Path

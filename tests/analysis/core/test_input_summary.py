@@ -1,4 +1,4 @@
-"""A StorageClass that the input lacks: every answer that has new volumes made of it says so."""
+"""Every result that provisions volumes from a missing StorageClass has a note on it."""
 
 from collections.abc import Callable
 from pathlib import Path

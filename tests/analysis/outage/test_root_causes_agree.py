@@ -1,4 +1,4 @@
-"""``run``, ``lose``, ``survive`` and ``explain`` ask one graph: the same Services fail, with the same first cause."""
+"""``run``, ``lose``, ``survive`` and ``explain`` report the same Services with the same root causes."""
 
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""All answers count the voters of a group as the graph does, and tell what the graph knows beyond ready pods."""
+"""All commands count a group's voters as the dependency graph does, not just its ready pods."""
 
 from pathlib import Path
 

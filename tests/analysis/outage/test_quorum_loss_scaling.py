@@ -1,4 +1,4 @@
-"""Members of a store that are scaled away keep their votes, or the answer says that they are removed first."""
+"""Members of a scaled-down datastore keep their votes, unless a note says that they are removed first."""
 
 from pathlib import Path
 

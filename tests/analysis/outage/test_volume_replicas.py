@@ -1,4 +1,4 @@
-"""Data on disks of the cluster's own nodes: volumes of Longhorn, Ceph and the like, and the state of the cluster."""
+"""Data on the cluster's own nodes: volumes of Longhorn, Ceph and similar systems, and etcd."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Stores that need a majority of their members: a loss that leaves them fewer is an outage, whatever still runs."""
+"""A datastore that loses quorum has an outage, even if some of its members keep running."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The volumes of a run's report: what is lost with a disk, and what a loss of each would cost."""
+"""The volumes in a run's result: which are lost with a disk, and how much data each loss would cost."""
 
 import dataclasses
 import math

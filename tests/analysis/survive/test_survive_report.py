@@ -1,4 +1,4 @@
-"""What ``gxsim survive`` says first, in which order, with which exit code, and of several clusters."""
+"""The report of ``gxsim survive``: its headline, order and exit code, for one or several clusters."""
 
 import json
 from functools import partial

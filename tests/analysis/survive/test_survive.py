@@ -1,4 +1,4 @@
-"""Survival and drains: what the clock says agrees with what the scheduler says without one."""
+"""Simulated failures and drains agree with the scheduler's predictions without a clock."""
 
 import dataclasses
 import multiprocessing

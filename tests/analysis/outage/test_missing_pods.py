@@ -1,4 +1,4 @@
-"""What a loss leaves behind although every Service answers: pods that stay away, connections that are refused."""
+"""Permanent effects of a failure without an outage: pods that are not replaced, and denied connections."""
 
 from pathlib import Path
 
