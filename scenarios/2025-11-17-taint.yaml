@@ -8,10 +8,10 @@ spec:
   date: "2025-11-17"
   horizon: 1h
   incident:
-    happened: postgres-0 stayed Pending, as its local volume lay on the tainted server, and ran there again once the taint was taken back.
-    differs: The record gives 45 minutes for the whole search, not for the taint alone, and does not say what users saw.
+    happened: postgres-0 stayed Pending because its local volume was on the tainted node. It ran there again once the taint was removed.
+    differs: The record gives 45 minutes for the whole investigation, not for the taint alone, and does not say what users saw.
     source: &record "gx-protocol-backend: docs/work-records/2025-11-17_infrastructure_distribution_analysis.md, 17 Nov 2025"
-  faults:                                  # both from the record; chosen: the times, and that the taint lasts the whole search
+  faults:                                  # both are recorded; assumed: the times, and that the taint lasts for the whole investigation
     - name: taint
       kind: NodeChaos
       action: node-taint
@@ -21,6 +21,6 @@ spec:
       duration: 45m
     - {name: delete, kind: PodChaos, action: pod-kill, selector: {pods: {backend-mainnet: [postgres-0]}}, at: 6m}
   expect:
-    - {that: "without(backend-mainnet/postgres) >= 44m", source: *record}      # Pending for as long as the taint is there
+    - {that: "without(backend-mainnet/postgres) >= 44m", source: *record}      # Pending for as long as the taint exists
     - {that: "moved == 0", source: *record}
-    - {that: "ready(backend-mainnet/postgres) == 3", source: *record}          # back without the taint
+    - {that: "ready(backend-mainnet/postgres) == 3", source: *record}          # recovers once the taint is removed

@@ -6,12 +6,12 @@ spec:
   question: Do users still reach backend-mainnet/svc-identity when events from Fabric stop for more than a day?
   base: gx/operated
   date: "2025-11-24"
-  clock: "04:00"                           # chosen: the API answered again on 25 November at 04:53
+  clock: "04:00"                           # assumed: the API responded again on 25 November at 04:53
   patches: [gx/overlays/history/api-limit-of-a-day.yaml]
   horizon: 89311s                          # the age of the projection when it was measured
   incident:
-    happened: The projector did not reach Fabric; with a projection of 24.8 hours no pod of svc-identity was ready, and the public API answered 503.
-    differs: The record does not find out what reset the connection; the run ends before the cure, a limit of one year.
+    happened: The projector could not reach Fabric. With the projection 24.8 hours old, no svc-identity pod was ready and the public API returned 503.
+    differs: The record does not identify what reset the connection. The run ends before the fix, which raised the limit to one year.
     source: &record "gx-protocol-backend: docs/operations/INFRASTRUCTURE_FIXES_2025-11-25.md, 25 Nov 2025"
   faults:
     - name: connection-reset

@@ -8,11 +8,11 @@ spec:
   date: "2025-11-25"
   patches: [gx/overlays/history/postgres-1-empty.yaml, gx/overlays/history/one-name-for-three-cause.yaml]
   dataPlane: [traffic]
-  horizon: 24h                             # chosen: some 860 writes, of which the share varies by 1.6 points
+  horizon: 24h                             # assumed: about 860 writes, so the failed share varies by 1.6 points
   incident:
-    happened: A third of the registrations failed, as postgres-primary led to three databases that do not replicate, one of them empty.
-    differs: postgres-2 seemed to lack twelve columns, too; the record gives no count of requests, and no duration.
+    happened: A third of the registrations failed because postgres-primary routed to three databases that do not replicate, one of them empty.
+    differs: postgres-2 also appeared to lack twelve columns. The record gives neither a request count nor a duration.
     source: &record "gx-protocol-backend: docs/operations/INFRASTRUCTURE_FIXES_2025-11-25.md, 25 Nov 2025"
-  expect:                                  # 33 % fail, give or take three times what chance does
+  expect:                                  # 33% fail, within three standard deviations
     - {that: "answered(identity-write) >= 62%", source: *record}
     - {that: "answered(identity-write) <= 72%", source: *record}

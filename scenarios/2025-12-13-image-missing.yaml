@@ -12,8 +12,8 @@ spec:
     - gx/overlays/history/svc-tax-image-cause.yaml
   horizon: 15m
   incident:
-    happened: Images had been copied to some nodes by hand, and no registry had them; svc-tax ran 2 of 3 pods, and the third stayed in ImagePullBackOff.
-    differs: The record names neither the node without the image nor the time of the third replica; here only the two nodes that ran svc-tax at noon have the image, and the time is chosen.
+    happened: Images had been copied to some nodes by hand and were in no registry. svc-tax ran 2 of 3 pods, and the third stayed in ImagePullBackOff.
+    differs: The record names neither the node without the image nor when the third replica was added. Here only the two nodes that ran svc-tax at noon have the image, and the time is assumed.
     source: "gx-infra-arch: WORK_RECORD_2025-12-13.md, sessions 3 and 9, 13 Dec 2025"
   faults:
     # 2 of 2 at 15:00, and 2 of 3 at 18:30

@@ -10,8 +10,8 @@ spec:
   patches: [gx/overlays/history/tokenomics-limit-of-a-day.yaml, gx/overlays/history/quiet-chain-cause.yaml]
   horizon: 1h
   incident:
-    happened: No transaction had been made for two days, and svc-tokenomics had 0 of 3 pods ready, as its probe allowed the projection an age of 24 h; the projector was healthy.
-    differs: The run ends 50 minutes after the limit is passed; the pods were found a day later, and the limit was raised to 30 days.
+    happened: There had been no transaction for two days. svc-tokenomics had 0 of 3 pods ready because its probe allowed a projection age of at most 24 h. The projector was healthy.
+    differs: The run ends 50 minutes after the limit is exceeded. The real pods were found a day later, and the limit was raised to 30 days.
     source: "gx-infra-arch: WORK_RECORD_2025-12-13.md, sessions 2 and 3, 13 Dec 2025"
   expect:
     - {that: "ready(backend-mainnet/svc-tokenomics) == 0", source: &two "gx-infra-arch: WORK_RECORD_2025-12-13.md, session 2, 13 Dec 2025"}

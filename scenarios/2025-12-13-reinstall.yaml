@@ -1,19 +1,19 @@
-# What fails, and which data is lost, if srv1117946 is installed anew?
+# What fails, and which data is lost, if srv1117946 is reinstalled?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: 2025-12-13-reinstall}
 spec:
-  question: What fails, and which data is lost, if srv1117946 is installed anew?
+  question: What fails, and which data is lost, if srv1117946 is reinstalled?
   base: gx/operated
   date: "2025-12-13"
   clock: "15:55"
-  horizon: 140m       # until 18:15, when the claims were deleted
+  horizon: 140m       # until 18:15, when the PVCs were deleted
   incident:
-    happened: K3s was installed anew on srv1117946; postgres-0 and -1 and redis-0 and -1 stayed in ContainerCreating, no API pod was ready, and mainnet's database and all of testnet were lost.
-    differs: The node came back as a fourth server and without the label that testnet's pods select; the record shows the API and the submitter unready later, for a wrong password, and the projector crashing.
+    happened: K3s was reinstalled on srv1117946. postgres-0 and -1 and redis-0 and -1 stayed in ContainerCreating, no API pod was ready, and the mainnet database and all of testnet were lost.
+    differs: The node rejoined as a fourth control-plane node, without the label that testnet pods select. The record later shows the API and the submitter not ready because of a wrong password, and the projector crashing.
     source: "gx-infra-arch: WORK_RECORD_2025-12-13.md, sessions 6 and 8 to 10, 13 Dec 2025"
   faults:
-    # session 6 lasted from 16:00 to 16:50; chosen: the node is away for all of it
+    # Session 6 lasted from 16:00 to 16:50. Assumed: the node is down for all of it.
     - {name: reinstall, kind: NodeChaos, action: node-reinstall, at: 5m, duration: 50m, selector: {nodes: [srv1117946]}}
   expect:
     - {that: "data_lost(backend-mainnet/postgres) == 2", source: &eight "gx-infra-arch: WORK_RECORD_2025-12-13.md, session 8, 13 Dec 2025"}

@@ -1,16 +1,16 @@
-# What do users meet while the pods of srv1089618 reach no other server and no DNS?
+# What do users see while the pods on srv1089618 cannot reach other nodes or DNS?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: 2025-12-14-pods-cut-off}
 spec:
-  question: What do users meet while the pods of srv1089618 reach no other server and no DNS?
+  question: What do users see while the pods on srv1089618 cannot reach other nodes or DNS?
   base: gx/operated
   date: "2025-12-14"
   patches: [gx/overlays/history/after-reinstall.yaml]
-  horizon: 8m         # chosen: how long it lasted is not known
+  horizon: 8m         # assumed: the duration is unknown
   incident:
-    happened: Pods of srv1089618 reached no other node, no Service address and no DNS; outbox-submitter was in CrashLoopBackOff and svc-admin failed its check of the database there, until K3s was restarted.
-    differs: The record has svc-governance at 3 of 3 ready; here none is, though none runs on srv1089618, as postgres-0 and the one CoreDNS pod do, so that probes on the other nodes fail, too; the record does not say what the cut spared.
+    happened: Pods on srv1089618 could not reach other nodes, Service addresses or DNS. On that node, outbox-submitter was in CrashLoopBackOff and svc-admin failed its database check until K3s was restarted.
+    differs: The record shows svc-governance with 3 of 3 pods ready. Here none is ready, although none runs on srv1089618, because postgres-0 and the only CoreDNS pod do, so probes also fail on the other nodes. The record does not say which traffic still worked.
     source: &record "gx-infra-arch: WORK_RECORD_20251214.md, health check of 11:05, 14 Dec 2025"
   faults:
     - name: other-nodes
@@ -19,7 +19,7 @@ spec:
       at: 1m
       selector: {nodes: [srv1089618], namespaces: [backend-mainnet, fabric, kube-system, monitoring]}
       target: {nodes: [srv1089624, srv1092158, srv1117946]}
-    # No Service address was reached; chosen: the cut is from the two that the record names, whose pods are on the same node.
+    # No Service address was reachable. Assumed: the fault cuts off the two that the record names, whose pods are on the same node.
     - name: service-addresses
       kind: NetworkChaos
       action: partition

@@ -9,8 +9,8 @@ spec:
   patches: [gx/overlays/history/after-reinstall.yaml, gx/overlays/history/prometheus-claim-cause.yaml]
   horizon: 10m
   incident:
-    happened: The StatefulSet of Prometheus named the claim prometheus-storage, and the one that existed was prometheus-pvc; it was the one pod of monitoring that did not run.
-    differs: The real pod had its node from before, and stayed in ContainerCreating; here it is made anew, and stays Pending.
+    happened: The Prometheus StatefulSet referred to the PVC prometheus-storage, but the existing one was prometheus-pvc. It was the only monitoring pod that was not running.
+    differs: The real pod was already bound to a node and stayed in ContainerCreating. Here it is recreated and stays Pending.
     source: &claim "gx-protocol-backend: docs/work-records/work_record_2025-12-14.md, part 4, 14 Dec 2025"
   expect:
     - {that: "ready(monitoring/prometheus) == 0", source: &audit "gx-infra-arch: WORK_RECORD_2025-12-14.md, part 9, 14 Dec 2025"}

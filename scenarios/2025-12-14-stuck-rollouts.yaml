@@ -1,16 +1,16 @@
-# What happens to three API services that are given an image that crashes?
+# What happens when three API services are updated to an image that crashes?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: 2025-12-14-stuck-rollouts}
 spec:
-  question: What happens to three API services that are given an image that crashes?
+  question: What happens when three API services are updated to an image that crashes?
   base: gx/operated
   date: "2025-12-14"
   patches: [gx/overlays/history/after-reinstall.yaml, gx/overlays/history/images-on-all-nodes.yaml]
-  horizon: 20m        # chosen: twice the progress deadline
+  horizon: 20m        # assumed: twice the progress deadline
   incident:
-    happened: The rollouts of three API services to the broken image 2.1.0 were stuck; each had one pod in CrashLoopBackOff beside 3 of 3 old ones, until it was set back to 2.0.6.
-    differs: The scenario states that the image crashes, and a restart of the rollout stands for the new version; how long the rollouts were stuck is not recorded.
+    happened: The rollouts of three API services to the broken image 2.1.0 were stuck. Each had one pod in CrashLoopBackOff and 3 of 3 old pods until it was rolled back to 2.0.6.
+    differs: The scenario specifies that the image crashes, and a rollout restart represents the new version. How long the rollouts were stuck is not recorded.
     source: &record "gx-infra-arch: WORK_RECORD_20251214.md, health check of 11:05, 14 Dec 2025"
   faults:
     - name: broken-image

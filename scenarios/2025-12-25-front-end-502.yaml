@@ -11,8 +11,8 @@ spec:
   horizon: 5m
   dataPlane: [traffic]
   incident:
-    happened: "The web front end answered 502, as the policy admits ingress-nginx only to pods with the label tier: api; the label was added."
-    differs: The run has no status codes, only requests that are not answered; the front end's manifest is not public, and is chosen.
+    happened: "The web front end returned 502 because the policy allows ingress-nginx to reach only pods with the label tier: api. The label was added."
+    differs: The run has no status codes, only failed requests. The manifest of the front end is not public, so it is assumed.
     source: &record "gx-infra-arch: WORK_RECORD_2025-12-25.md, issue 2, 25 Dec 2025"
   expect:
     - {that: "answered(pages) == 0%", source: *record}

@@ -13,12 +13,12 @@ spec:
     - name: bad-sync
       kind: Operation
       action: apply
-      parameters: {file: gx/changes/empty-policies.yaml}        # of fabric and backend-mainnet
+      parameters: {file: gx/changes/empty-policies.yaml}        # in fabric and backend-mainnet
       at: 5m
       duration: 10m                                             # then the sync is reverted
   expect:
     - quorum(orderers) == lost                                  # no orderer may connect to another
-    - quorum(etcd) == kept                                      # it runs on the nodes, where no policy applies
+    - quorum(etcd) == kept                                      # it runs on the hosts, where no policy applies
     - write_gap(orderers) >= 9m
     - write_gap(orderers) < 11m
     - stuck == 0

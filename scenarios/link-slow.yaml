@@ -19,11 +19,11 @@ spec:
       duration: 20m
       parameters: {latency: 300ms}
   expect:
-    - elections(orderers) == 0                                  # delay alone costs no heartbeat
+    - elections(orderers) == 0                                  # delay alone drops no heartbeat
     - elections(etcd) == 0
     - stood_still(mainnet) == 0s
-    - commit_p99(mainnet) >= 2s                                 # endorsed, broadcast and delivered at a distance
+    - commit_p99(mainnet) >= 2s                                 # endorsement, broadcast and delivery all cross the slow link
     - commit_p99(mainnet) <= 4s
-    - projector_lag(mainnet) <= 5s                              # as an alert of the documented monitoring has it
+    - projector_lag(mainnet) <= 5s                              # the threshold of a documented alert
     - outbox(mainnet) <= 100
     - unavailable(backend-mainnet/*) == 0s

@@ -16,21 +16,21 @@ spec:
       at: 14h
       duration: 1h                           # then the node is uncordoned
   expect:
-    - quorum(orderers) == kept                                  # their budget lets two of five go
+    - quorum(orderers) == kept                                  # their PDB allows two of five to be evicted
     - tolerates_members(orderers) == 0
     - quorum(etcd) == kept
-    - tolerates_members(etcd) == 1                              # a drain does not touch K3s itself
-    - without(backend-mainnet/outbox-submitter) == 0s           # two of two must stay: never evicted, the drain never ends
+    - tolerates_members(etcd) == 1                              # a drain does not affect K3s itself
+    - without(backend-mainnet/outbox-submitter) == 0s           # its PDB requires two of two, so the drain is blocked
     - without(backend-mainnet/projector) == 0s
-    - moved == 8                                                # three services, the gateway, four of the cluster's own
-    - in_place == 9                                             # pods on volumes wait for the node
+    - moved == 8                                                # three services, the gateway and four cluster services
+    - in_place == 9                                             # pods with local volumes wait for the node
     - pending == 0
     - missing == 0
     - stuck == 0
     - no_endpoint(backend-mainnet/svc-*) == 0s
     - no_endpoint(backend-mainnet/api-gateway) == 0s
-    - unavailable(backend-mainnet/svc-*) >= 1h                  # every request ends at postgres-primary
-    - unavailable(kube-system/kube-dns) < 30s                   # one replica without a budget
+    - unavailable(backend-mainnet/svc-*) >= 1h                  # every request depends on postgres-primary
+    - unavailable(kube-system/kube-dns) < 30s                   # one replica without a PDB
     - unavailable(backend-mainnet/postgres-primary) >= 59m
     - unavailable(backend-mainnet/postgres-primary) <= 61m
     - volumes_unreachable == 0

@@ -1,9 +1,9 @@
-# What does it mean to lose srv1092158, with two orderers and the second peer of each organisation, for six hours?
+# What happens when srv1092158, which runs two orderers and the second peer of each organisation, is down for six hours?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: node-loss-srv1092158}
 spec:
-  question: What does it mean to lose srv1092158, with two orderers and the second peer of each organisation, for six hours?
+  question: What happens when srv1092158, which runs two orderers and the second peer of each organisation, is down for six hours?
   manifests: [gx/cluster, gx/fabric, gx/backend, gx/monitoring]
   model: gx/model.yaml
   placement: gx/placement/documented.yaml
@@ -13,7 +13,7 @@ spec:
       kind: NodeChaos
       action: node-stop
       selector: {nodes: [srv1092158]}
-      at: 14h                                # 14:00, as the clock starts at midnight
+      at: 14h                                # 14:00, because the clock starts at midnight
       duration: 6h                           # §9.2: a node is repaired in four to eight hours
   expect:
     - quorum(orderers) == kept                                  # three of five
@@ -21,11 +21,11 @@ spec:
     - tolerates_nodes(orderers) == 0
     - quorum(etcd) == kept
     - tolerates_members(etcd) == 0
-    - detected(srv1092158) >= 40s                               # lease up to 10 s old, grace 50 s, a look every 5 s
+    - detected(srv1092158) >= 40s                               # lease up to 10 s old, 50 s grace period, checked every 5 s
     - detected(srv1092158) <= 55s
     - moved == 5
-    - in_place == 12                                            # ten on volumes of the node, two of DaemonSets
-    - stuck == 0                                                # the node is back, and so is everything
+    - in_place == 12                                            # ten pods with local volumes and two DaemonSet pods
+    - stuck == 0                                                # everything recovers with the node
     - pending == 0
     - missing == 0
     - volumes_unreachable == 10

@@ -1,9 +1,9 @@
-# What is left when srv1089618 and srv1089624 are lost together for six hours?
+# What keeps working when srv1089618 and srv1089624 are both down for six hours?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: nodes-loss-srv1089618-srv1089624}
 spec:
-  question: What is left when srv1089618 and srv1089624 are lost together for six hours?
+  question: What keeps working when srv1089618 and srv1089624 are both down for six hours?
   manifests: [gx/cluster, gx/fabric, gx/backend, gx/monitoring]
   model: gx/model.yaml
   placement: gx/placement/documented.yaml
@@ -14,25 +14,25 @@ spec:
       kind: NodeChaos
       action: node-stop
       selector: {nodes: [srv1089618, srv1089624]}
-      at: 14h                                # 14:00, as the clock starts at midnight
+      at: 14h                                # 14:00, because the clock starts at midnight
       duration: 6h                           # §9.2: a node is repaired in four to eight hours
   expect:
     - quorum(etcd) == lost                                      # one of three: no detection, no eviction, no scheduling
     - quorum_lost(etcd) == 6h
-    - quorum(orderers) == lost                                  # two of five: the ledger stands still
+    - quorum(orderers) == lost                                  # two of five, so the ledger stalls
     - quorum_lost(orderers) >= 6h
     - quorum_lost(orderers) <= 6h1m                             # the returning orderers have to start
-    - detected(srv1089618) > 24h                                # never: they are back before the control plane notices
+    - detected(srv1089618) > 24h                                # never: they return before the control plane notices
     - detected(srv1089624) > 24h
     - moved == 0
-    - in_place == 42                                            # every pod of both nodes waits for its node
-    - stuck == 0                                                # the node is back, and so is everything
+    - in_place == 42                                            # every pod on both nodes waits for its node
+    - stuck == 0                                                # everything recovers with the node
     - pending == 0
     - missing == 0
     - volumes_unreachable == 17
     - volumes_lost == 0
-    - fewest(backend-mainnet/svc-*) == 1                        # on the node that is left
-    - undetected(backend-mainnet/svc-*) >= 6h                   # two of three connections go to dead pods all that time
+    - fewest(backend-mainnet/svc-*) == 1                        # on the remaining node
+    - undetected(backend-mainnet/svc-*) >= 6h                   # two of three connections go to dead pods throughout
     - unavailable(kube-system/kube-dns) >= 6h
     - unavailable(backend-mainnet/postgres-primary) >= 6h
     - unavailable(fabric/chaincode) >= 6h

@@ -1,9 +1,9 @@
-# Who notices when a runaway process wants every core of srv1089624, and later one runs inside each pod of svc-wallet?
+# Who is affected when a runaway process uses every core of srv1089624, and later when one runs inside each svc-wallet pod?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: noisy-neighbour}
 spec:
-  question: Who notices when a runaway process wants every core of srv1089624, and later one runs inside each pod of svc-wallet?
+  question: Who is affected when a runaway process uses every core of srv1089624, and later when one runs inside each svc-wallet pod?
   manifests: [gx/cluster, gx/fabric, gx/backend, gx/monitoring]
   model: gx/model-computing.yaml
   placement: gx/placement/documented.yaml
@@ -25,10 +25,10 @@ spec:
       at: 60m
       duration: 20m
   expect:
-    # Beside: the host weighs as much as a request of one core, pods request seven; each pod has twice its request, which is
-    # its limit. Requests protect.
-    - p99(identity) < 70ms                                      # 10 ms of computing, exponential: 46 ms, and some waiting
-    # Inside: the cgroup's limit of one core is shared by five threads, so computing takes 50 ms, at half the capacity.
+    # On the host: the process has the weight of a one-core request, and pods request seven cores. Each pod gets twice
+    # its request, which equals its limit, so requests protect the pods.
+    - p99(identity) < 70ms                                      # exponential CPU time with a mean of 10 ms gives 46 ms, plus some queueing
+    # In the pod: five threads share the cgroup limit of one core, so a request takes 50 ms of CPU time and capacity is halved.
     - p99(wallet) > 300ms
     - answered(all) == 100%
     - moved == 0

@@ -1,5 +1,5 @@
 # What does the cluster do on a day without faults, as its operator recorded it on 13 December 2025?
-# gx/overlays/operated/README.md says what differs from the report, and what is chosen.
+# gx/overlays/operated/README.md lists the differences from the report, and the assumptions.
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: operated}

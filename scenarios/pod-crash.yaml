@@ -1,9 +1,9 @@
-# Are users cut off when a container crashes, and is it back within the documented minute?
+# Do users see an outage when a container crashes, and does it recover within the documented minute?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: pod-crash}
 spec:
-  question: Are users cut off when a container crashes, and is it back within the documented minute?
+  question: Do users see an outage when a container crashes, and does it recover within the documented minute?
   manifests: [gx/cluster, gx/fabric, gx/backend, gx/monitoring]
   model: gx/model.yaml
   placement: gx/placement/documented.yaml
@@ -27,13 +27,13 @@ spec:
       at: 16h
   expect:
     - no_endpoint(backend-mainnet/svc-identity) == 0s           # two of three replicas are left
-    - unavailable(backend-mainnet/svc-identity) >= 3s           # while postgres-primary starts again
+    - unavailable(backend-mainnet/svc-identity) >= 3s           # while postgres-primary restarts
     - without(backend-mainnet/svc-identity) < 60s               # §3.5
-    - unavailable(backend-mainnet/postgres-primary) > 0s        # one instance behind the name
+    - unavailable(backend-mainnet/postgres-primary) > 0s        # the Service selects a single instance
     - unavailable(backend-mainnet/postgres-primary) < 60s
     - without(fabric/orderer0) < 60s
     - quorum(orderers) == kept
     - tolerates_members(orderers) == 1                          # while one of five restarts
     - moved == 0
-    - in_place == 3                                             # the first restart comes at once, on the same node
+    - in_place == 3                                             # the first restart is immediate, on the same node
     - stuck == 0

@@ -1,9 +1,9 @@
-# In which order do things come back after all servers were without power for half an hour?
+# In which order does the cluster recover after all control-plane nodes lose power for half an hour?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: power-cut}
 spec:
-  question: In which order do things come back after all servers were without power for half an hour?
+  question: In which order does the cluster recover after all control-plane nodes lose power for half an hour?
   manifests: [gx/cluster, gx/fabric, gx/backend, gx/monitoring]
   model: gx/model.yaml
   placement: gx/placement/documented.yaml
@@ -18,7 +18,7 @@ spec:
       duration: 30m
   expect:
     - quorum(etcd) == lost
-    - quorum_lost(etcd) == 30m                                  # the servers return together
+    - quorum_lost(etcd) == 30m                                  # the control-plane nodes return together
     - quorum_lost(orderers) <= 31m
     - unavailable(kube-system/kube-dns) <= 31m
     - unavailable(backend-mainnet/svc-*) <= 31m

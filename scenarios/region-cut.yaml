@@ -18,20 +18,20 @@ spec:
   expect:
     - quorum(orderers) == kept                                  # three of five, in the other regions
     - tolerates_nodes(orderers) == 0
-    - quorum(etcd) == kept                                      # the server in Asia is in the minority
+    - quorum(etcd) == kept                                      # the member in Asia is in the minority
     - tolerates_members(etcd) == 0
-    # The controllers led there: they lead again elsewhere after 17 s, and then every node gets a full grace period of 50 s.
+    # The controller manager led on this node. Another takes over after 17 s, and then gives every node a full 50 s grace period.
     - detected(srv1089618) >= 65s
     - detected(srv1089618) <= 75s
     - moved == 10
-    - in_place == 11                                            # on the cut-off node they go on running, out of reach of all clients
-    - stuck == 0                                                # the node is back, and so is everything
+    - in_place == 11                                            # they keep running on the isolated node, but no client reaches them
+    - stuck == 0                                                # everything recovers with the node
     - pending == 0
     - missing == 0
     - volumes_unreachable == 9
     - volumes_lost == 0
-    - no_endpoint(backend-mainnet/svc-*) == 0s                  # seen from the other regions
-    - unavailable(backend-mainnet/svc-*) >= 1h                  # every request ends at postgres-primary
+    - no_endpoint(backend-mainnet/svc-*) == 0s                  # as seen from the other regions
+    - unavailable(backend-mainnet/svc-*) >= 1h                  # every request depends on postgres-primary
     - unavailable(kube-system/kube-dns) >= 367s
     - unavailable(kube-system/kube-dns) <= 390s
     - unavailable(backend-mainnet/postgres-primary) >= 1h

@@ -1,9 +1,9 @@
-# Does the loss of srv1089624 end when the server is back, if users give up after three seconds and try three times more?
+# Does the outage end when srv1089624 recovers, if users time out after three seconds and retry three times?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: retry-storm}
 spec:
-  question: Does the loss of srv1089624 end when the server is back, if users give up after three seconds and try three times more?
+  question: Does the outage end when srv1089624 recovers, if users time out after three seconds and retry three times?
   manifests: [gx/cluster, gx/fabric, gx/backend, gx/monitoring]
   model: gx/model-retrying.yaml
   placement: gx/placement/documented.yaml
@@ -17,11 +17,11 @@ spec:
       at: 10m
       duration: 10m
   expect:
-    # Two of three pods can do 95 % of what is asked, and users ask up to four times. What no user waits for any more is
-    # served nevertheless, so that the queue without a bound never ends: all that is answered was sent before the loss.
+    # Two of three pods can serve 95% of the load, and users send each request up to four times. Abandoned requests are
+    # still served, so the unbounded queue never drains. Only requests sent before the failure succeed.
     - answered(identity) < 30%
     - attempts(impatient) > 2
-    # The same load, and no queue longer than users wait: who is refused costs nothing.
+    # The same load, with the queue limited to what users will wait for. Rejected requests cost nothing.
     - answered(wallet) > 98%
     - p99(wallet) < 8s
     - stuck == 0

@@ -1,9 +1,9 @@
-# What happens when a server is cut off from the other two for ten minutes, and when one later sends but receives nothing?
+# What happens when a control-plane node is cut off from the other two for ten minutes, and later when one can send but not receive?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: server-cut}
 spec:
-  question: What happens when a server is cut off from the other two for ten minutes, and when one later sends but receives nothing?
+  question: What happens when a control-plane node is cut off from the other two for ten minutes, and later when one can send but not receive?
   manifests: [gx/cluster, gx/fabric, gx/backend, gx/monitoring]
   model: gx/model.yaml
   placement: gx/placement/documented.yaml
@@ -19,7 +19,7 @@ spec:
     - name: deaf
       kind: NetworkChaos
       action: partition
-      direction: from                                           # what the others send does not arrive
+      direction: from                                           # packets from the others do not arrive
       selector: {nodes: [srv1089624]}
       target: {nodes: [srv1089618, srv1092158]}
       at: 16h
@@ -27,12 +27,12 @@ spec:
   expect:
     - quorum(orderers) == kept                                  # three of five, then four
     - quorum(etcd) == kept                                      # two of three
-    # Where the lost side led: the others elect after one to two timeouts, 1 s for orderers and 5 s for etcd. A deaf leader
-    # keeps them quiet with its heartbeats until it checks its quorum, so that takes twice as long.
+    # If the isolated side had the leader, the others elect one after one to two timeouts (1 s for orderers, 5 s for etcd). A
+    # leader that can still send suppresses elections with heartbeats until it checks its quorum, which takes twice as long.
     - write_gap(orderers) < 10s
     - write_gap(etcd) < 40s
-    # With PreVote no member that was cut off comes back with a higher term: each fault costs one election at most, and where
-    # a side led, the restart of its cut-off pods at the heal may cost another one.
+    # With PreVote, no isolated member returns with a higher term, so each fault costs at most one election. If that
+    # side had the leader, restarting its isolated pods when the partition heals may cost another.
     - elections(etcd) <= 2
     - elections(orderers) <= 4
     - stuck == 0

@@ -1,9 +1,9 @@
-# What do users and consensus groups feel when every link of the server in Asia is 200 ms slower for an hour, and lossy too?
+# How are users and consensus groups affected when every link of the node in Asia has 200 ms more delay and packet loss for an hour?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: slow-network}
 spec:
-  question: What do users and consensus groups feel when every link of the server in Asia is 200 ms slower for an hour, and lossy too?
+  question: How are users and consensus groups affected when every link of the node in Asia has 200 ms more delay and packet loss for an hour?
   manifests: [gx/cluster, gx/fabric, gx/backend, gx/monitoring]
   model: gx/model.yaml
   placement: gx/placement/documented.yaml
@@ -28,15 +28,15 @@ spec:
   expect:
     - quorum(orderers) == kept
     - quorum(etcd) == kept
-    - elections(etcd) == 0                                      # heartbeats come later, but as often: no member misses one
-    - elections(orderers) <= 2                                  # unless packets are lost in a row: 1 s without is enough
-    - commit(etcd) < 700ms                                      # where Asia leads every follower is 0.4 s further away
+    - elections(etcd) == 0                                      # heartbeats are delayed but just as frequent, so none is missed
+    - elections(orderers) <= 2                                  # only if consecutive packets are lost: 1 s of silence is enough
+    - commit(etcd) < 700ms                                      # if the leader is in Asia, every follower is 0.4 s further away
     - commit(orderers) < 700ms
     - stuck == 0                                                # a heartbeat has ten seconds to get through
     - moved == 0
-    # A call from Boston holds its connection for 0.63 s: the pool of 15 serves 24 of the 28 a second that the pod of
-    # svc-identity is sent. After the hour some 14,000 wait there, for up to ten minutes.
+    # A call from Boston holds its connection for 0.63 s, so the pool of 15 serves 24 of the 28 requests per second that
+    # the svc-identity pod receives. After the hour, about 14,000 are queued there and wait for up to ten minutes.
     - p99(all/asia) > 5m
     - p99(all/asia) < 12m
-    - p99(all/emea) > 1s                                        # those whose request goes by a pod in Asia
-    - answered(all) > 91%                                       # as before: routes without a workload are refused, no more
+    - p99(all/emea) > 1s                                        # requests that pass through a pod in Asia
+    - answered(all) > 91%                                       # as in the baseline: only routes without a workload are refused

@@ -10,7 +10,7 @@ spec:
   placement: gx/placement/documented.yaml
   horizon: 1h
   expect:
-    # fabric-testnet may have volumes for five of its ten StatefulSets, fabric-devnet for three of its seven.
+    # The quotas allow PVCs for five of the ten StatefulSets in fabric-testnet, and three of the seven in fabric-devnet.
     - missing == 9
     - pending == 0
     - quorum(orderers) == kept

@@ -1,9 +1,9 @@
-# What piles up while four of five orderers are away for six hours, and when is the ledger level again?
+# What backlog builds up while four of five orderers are down for six hours, and when does the ledger catch up?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: two-node-loss}
 spec:
-  question: What piles up while four of five orderers are away for six hours, and when is the ledger level again?
+  question: What backlog builds up while four of five orderers are down for six hours, and when does the ledger catch up?
   manifests: [gx/cluster, gx/fabric, gx/backend, gx/monitoring]
   model: gx/model.yaml
   placement: gx/placement/documented.yaml
@@ -20,11 +20,11 @@ spec:
   expect:
     - quorum(orderers) == lost
     - write_gap(orderers) >= 6h
-    - write_gap(orderers) <= 6h10s                              # an election or two after the servers are back
+    - write_gap(orderers) <= 6h10s                              # an election or two after the nodes return
     - stood_still(mainnet) >= 6h                                # the event peer is on srv1089618
-    - stood_still(mainnet) <= 7h                                # peers that were refused for hours may ask again an hour later
-    - outbox(mainnet) <= 1000                                   # the outbox is in postgres-0, on srv1089618 too: nothing is written
-    - projector_lag(mainnet) <= 8h                              # a last block may wait for its peers all the time
+    - stood_still(mainnet) <= 7h                                # peers that were refused for hours may back off for another hour
+    - outbox(mainnet) <= 1000                                   # the outbox is in postgres-0, also on srv1089618, so nothing is written
+    - projector_lag(mainnet) <= 8h                              # the last block may wait for its peers throughout
     - applied_twice(mainnet) == 0
     - stuck == 0
     - volumes_lost == 0

@@ -1,15 +1,15 @@
-# What do users in each region feel while srv1089624 is away for an hour, and what becomes of their writes?
+# What do users in each region experience while srv1089624 is down for an hour, and what happens to their writes?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: users-feel}
 spec:
-  question: What do users in each region feel while srv1089624 is away for an hour, and what becomes of their writes?
+  question: What do users in each region experience while srv1089624 is down for an hour, and what happens to their writes?
   manifests: [gx/cluster, gx/fabric, gx/backend, gx/monitoring]
   model: gx/model.yaml
   placement: gx/placement/documented.yaml
   clock: "13:30"
   horizon: 2h
-  dataPlane: [traffic, ledger]               # every request, and every write on to the projection
+  dataPlane: [traffic, ledger]               # simulate every request, and follow each write to the projection
   faults:
     - name: loss
       kind: NodeChaos

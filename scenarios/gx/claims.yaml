@@ -1,13 +1,13 @@
-# What the report on the GX cluster states (README.md here names it), an entry for each statement that can be checked.
-# Sections are the report's own. `value` is what it states; docs/audit.md has the format and the measures.
-# `about` stands for its "~".
-# GB of memory, quotas and volumes are read as Gi, as in the manifests; a TB has 10^12 bytes, as its disks have.
+# The checkable statements of the report on the GX cluster, one entry each. README.md in this folder names the report.
+# Section numbers are the report's. `value` is what it states. docs/guides/audit.md describes the format and the metrics.
+# `about` represents the report's "~".
+# For memory, quotas and volumes, GB is read as Gi, as in the manifests. A TB is 10^12 bytes, as for its disks.
 apiVersion: gxsim/v1alpha1
 kind: Claims
 metadata: {name: gx}
 spec:
   input: [../gx.yaml]
-  # It builds on gx, so it counts only where a statement has `record`: what it inherits, or has chosen, is no record.
+  # It extends gx, so it applies only to statements with `record`. Inherited and assumed values are not records.
   record: ../operated.yaml
   recordNote: >-
     It is of 13 December 2025, the report of 17 November. Sources: B is the repository gx-protocol-backend, I is gx-infra-arch.
@@ -562,12 +562,12 @@ spec:
       section: "4.5"
       value: [2, 5]
       unit: "% per month"
-      measure: monthly_growth(*) in % of 1.3TB    # the report names no base; §9.2 has 1.3 TB in use
+      measure: monthly_growth(*) in % of 1.3TB    # the report gives no base; §9.2 has 1.3 TB in use
     - id: res.pod_limit
       section: "4.5"
       value: 64
       unit: "pods (soft)"
-      # "Total Pods: 64+" stands under the capacity of the cluster
+      # "Total Pods: 64+" is listed under the capacity of the cluster
       measure: total_pods, at least
       scenario: ../testnet-devnet.yaml
 

@@ -1,9 +1,9 @@
-# A model of the backend whose services do nothing but compute: for questions about processors, not about distance.
+# A Model of the backend with purely CPU-bound services, for questions about CPU rather than network distance.
 apiVersion: gxsim/v1alpha1
 kind: Model
 metadata: {name: gx-computing}
 spec:
-  # what model.yaml says of each pod, in round figures
+  # the usage of each pod in model.yaml, rounded
   usage:
     - {namespace: fabric, workload: "ca-*", cpu: 20m, memory: 820Mi, source: "as in model.yaml"}
     - {namespace: fabric, workload: "*", cpu: 600m, memory: 1Gi, source: "as in model.yaml, on average"}

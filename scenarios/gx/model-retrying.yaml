@@ -1,4 +1,4 @@
-# A model of two services and of users who do not wait, for questions about retries: three pods of each are 70 % busy.
+# A Model of two services with impatient users, for questions about retries. Each service has three pods at 70% utilisation.
 apiVersion: gxsim/v1alpha1
 kind: Model
 metadata: {name: gx-retrying}

@@ -1,6 +1,6 @@
-# What a sync leaves when the chart of the policies is rendered without its values: every policy of fabric and
-# backend-mainnet that allows something keeps its name and loses its rules, so that only the default of §5.1 is left.
-# One more default-deny would change nothing, as NetworkPolicies only add to what is allowed.
+# The result of a sync that renders the policy chart without its values. Every allow policy in fabric and
+# backend-mainnet keeps its name but loses its rules, so only the default deny of §5.1 remains.
+# Adding another default-deny policy would change nothing, because NetworkPolicies are additive.
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -1,5 +1,5 @@
-# Devnet PostgreSQL and Redis. §4.4 describes testnet and devnet in one list; chosen: each has its own of both. §6.2's 150Gi
-# for devnet are met without the 20Gi of Redis, which its testnet total leaves out as well.
+# Devnet PostgreSQL and Redis. §4.4 describes testnet and devnet in one list. Assumed: each has its own. The 150Gi for
+# devnet in §6.2 excludes the 20Gi of Redis, as does its testnet total.
 ---
 apiVersion: v1
 kind: ServiceAccount

@@ -1,4 +1,4 @@
-# Devnet backend services. open: §4.4 says one or two replicas, nothing else; chosen: one of each, half of testnet's cpu.
+# Devnet backend services. §4.4 gives only one or two replicas. Assumed: one each, with half the CPU of testnet.
 ---
 apiVersion: v1
 kind: Service

@@ -1,4 +1,4 @@
-# Devnet CAs: §2.1 counts two, §4.4 lists one; chosen: two, one per organisation. Resources of §4.4, read as each.
+# Devnet CAs. §2.1 counts two and §4.4 lists one. Assumed: two, one per organisation, each with the resources of §4.4.
 ---
 apiVersion: v1
 kind: ConfigMap

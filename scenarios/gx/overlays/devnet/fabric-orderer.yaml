@@ -1,6 +1,6 @@
-# Devnet orderer: one, solo (§2.1, §4.4). Solo needs a system channel: Fabric 2.5 still has it, deprecated, 3.0 does not.
-# Volumes: §6.2 gives 150Gi for all of devnet and no parts; chosen: 100Gi for the database (§4.4) and 50Gi here, 10Gi each for
-# the orderer and the peers, 5Gi each for the databases and the CAs.
+# A single devnet orderer in solo mode (§2.1, §4.4). Solo needs a system channel, deprecated in Fabric 2.5 and removed in 3.0.
+# §6.2 gives 150Gi for all devnet volumes without a breakdown. Assumed: 100Gi for the database (§4.4) and 50Gi for
+# Fabric, with 10Gi each for the orderer and the peers, and 5Gi each for the state databases and the CAs.
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -18,7 +18,7 @@ data:
   ORDERER_GENERAL_BOOTSTRAPFILE: /etc/hyperledger/genesis/genesis.block
   ORDERER_FILELEDGER_LOCATION: /var/hyperledger/production/orderer
   ORDERER_OPERATIONS_LISTENADDRESS: 0.0.0.0:9443
-  ORDERER_ADMIN_LISTENADDRESS: 127.0.0.1:7053                         # its default is 9443, too
+  ORDERER_ADMIN_LISTENADDRESS: 127.0.0.1:7053                         # its default is also 9443
   ORDERER_METRICS_PROVIDER: prometheus
 ---
 apiVersion: v1

@@ -1,4 +1,4 @@
-# Devnet peers and their state databases: two each (§2.1); resources of §4.4, volumes: fabric-orderer.yaml.
+# Two devnet peers and their state databases (§2.1), with the resources of §4.4. For volumes, see fabric-orderer.yaml.
 ---
 apiVersion: v1
 kind: ConfigMap

@@ -1,4 +1,4 @@
-# Devnet (planned): namespaces and quotas of §2.1. GB read as Gi.
+# Namespaces and quotas of the planned devnet (§2.1). GB is read as Gi.
 ---
 apiVersion: v1
 kind: Namespace
@@ -10,7 +10,7 @@ apiVersion: v1
 kind: Namespace
 metadata:
   name: backend-devnet
-  labels: {kubernetes.io/metadata.name: backend-devnet, environment: development, component: backend}    # open; as fabric-devnet
+  labels: {kubernetes.io/metadata.name: backend-devnet, environment: development, component: backend}    # not documented; as in fabric-devnet
 ---
 apiVersion: v1
 kind: ResourceQuota
@@ -19,7 +19,7 @@ spec:
   hard:
     requests.cpu: "4"
     requests.memory: 8Gi
-    persistentvolumeclaims: "3"    # its seven StatefulSets claim one volume each: four stay without, and so without a pod
+    persistentvolumeclaims: "3"    # its seven StatefulSets need one PVC each, so four get no PVC and no pod
 ---
 apiVersion: v1
 kind: ResourceQuota

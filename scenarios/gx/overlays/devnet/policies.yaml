@@ -1,4 +1,4 @@
-# Devnet network policies (§2.1): isolated from all production; otherwise as testnet.
+# Devnet NetworkPolicies (§2.1). Devnet is isolated from production, and otherwise like testnet.
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -22,7 +22,7 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: internal, namespace: fabric-devnet}
-spec:                              # open: only isolation is documented (§2.1); chosen: free traffic inside
+spec:                              # only isolation is documented (§2.1); assumed: all internal traffic is allowed
   podSelector: {}
   policyTypes: [Ingress, Egress]
   ingress: [{from: [{podSelector: {}}]}]

@@ -1,6 +1,6 @@
-# The pod with which cert-manager answers a challenge; requests and memory limit: B docs/reports/2025-11-17-ssl-ingress-deployment.md, 17 Nov.
-# chosen: a Deployment stands for cert-manager, which creates the pod again and again; image, port and CPU limit.
-# B is the repository gx-protocol-backend; dates are of 2025.
+# The cert-manager pod that solves a challenge. Requests and memory limit: B docs/reports/2025-11-17-ssl-ingress-deployment.md, 17 Nov.
+# Assumed: the image, port and CPU limit, and a Deployment in place of cert-manager, which keeps recreating the pod.
+# B is the repository gx-protocol-backend. Dates are in 2025.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: cm-acme-http-solver, namespace: backend-mainnet}

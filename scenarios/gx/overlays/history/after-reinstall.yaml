@@ -1,8 +1,8 @@
-# The cluster from the evening of 13 December on, after srv1117946 was installed anew: I WORK_RECORD_2025-12-13.md, 13 Dec.
-# chosen: the API services keep the replicas and versions of gx/operated, though some ran with fewer.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# The cluster from the evening of 13 December on, after srv1117946 was reinstalled: I WORK_RECORD_2025-12-13.md, 13 Dec.
+# Assumed: the API services keep the replicas and versions of gx/operated, although some ran with fewer.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
-# Four servers, and the label that keeps the databases off the fourth: session 6. Its own images went with its disk.
+# Four control-plane nodes, and a label that keeps the databases off the fourth (session 6). Its local images were lost with its disk.
 apiVersion: v1
 kind: Node
 metadata:
@@ -26,7 +26,7 @@ apiVersion: v1
 kind: Node
 metadata: {name: srv1092158, labels: {node-role: primary}}
 ---
-# PostgreSQL and Redis must run on the first three servers: session 8.
+# PostgreSQL and Redis must run on the first three control-plane nodes (session 8).
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: postgres, namespace: backend-mainnet}
@@ -51,8 +51,8 @@ spec:
           requiredDuringSchedulingIgnoredDuringExecution:
             nodeSelectorTerms: [{matchExpressions: [{key: node-role, operator: In, values: [primary]}]}]
 ---
-# The StatefulSets of fabric-testnet were deleted (session 6), and no pod of backend-testnet ran (I WORK_RECORD_2025-12-14.md,
-# 14 Dec). chosen: all have no replica, also after testnet was set up again.
+# The StatefulSets of fabric-testnet were deleted (session 6), and no pod of backend-testnet ran (I
+# WORK_RECORD_2025-12-14.md, 14 Dec). Assumed: all have zero replicas, even after testnet was set up again.
 apiVersion: v1
 kind: List
 items:
@@ -80,7 +80,7 @@ spec:
     - {namespace: backend-mainnet, pod: postgres-1, node: srv1092158}
     - {namespace: backend-mainnet, pod: redis-0, node: srv1089624}
     - {namespace: backend-mainnet, pod: redis-1, node: srv1092158}
-    # chosen: no record says where the registry ran next. Prometheus stays: B docs/work-records/work_record_2025-12-14.md, part 5
+    # Assumed, because no record says where the registry ran next. Prometheus stays: B docs/work-records/work_record_2025-12-14.md, part 5
     - {namespace: registry, deployment: registry, nodes: [srv1089624]}
     # testnet
     - {namespace: fabric-testnet, pod: orderer0-ordererorg-0, $patch: delete}

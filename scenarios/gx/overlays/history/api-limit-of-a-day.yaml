@@ -1,6 +1,6 @@
 # The API is not ready once the projection is older than 24 h: B docs/operations/INFRASTRUCTURE_FIXES_2025-11-25.md, 25 Nov.
-# The record names svc-identity; chosen: the other six, too, which read the same ConfigMap.
-# B is the repository gx-protocol-backend; dates are of 2025.
+# The record names svc-identity. Assumed: the same applies to the other six, which read the same ConfigMap.
+# B is the repository gx-protocol-backend. Dates are in 2025.
 ---
 apiVersion: v1
 kind: ConfigMap

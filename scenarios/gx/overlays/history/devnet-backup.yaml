@@ -1,6 +1,6 @@
 # The backup of devnet's MinIO, every 6 h at half past: I WORK_RECORD_2025-12-25.md, part 8, 25 Dec.
-# Image and resources are those of mainnet's: I k8s/mainnet/messaging/minio-backup.yaml, 25 Dec.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# The image and resources are those of the mainnet backup: I k8s/mainnet/messaging/minio-backup.yaml, 25 Dec.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: minio-backup, namespace: backend-devnet}

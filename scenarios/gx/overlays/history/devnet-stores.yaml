@@ -1,7 +1,7 @@
-# The stores of backend-devnet, with the quota of 5 claims that cured it: I WORK_RECORD_2025-12-25.md, part 8, 25 Dec.
-# chosen: the three claims before the backup's are those of PostgreSQL, Redis and MinIO, as the record lists none; their
-# sizes. Devnet's other pods claim nothing, and are left out.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# The datastores of backend-devnet, with the quota of 5 PVCs that fixed the incident: I WORK_RECORD_2025-12-25.md, part 8, 25 Dec.
+# The record lists no PVCs. Assumed: the three existing ones belong to PostgreSQL, Redis and MinIO, and have these
+# sizes. The other devnet pods have no PVC and are omitted.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 apiVersion: v1
 kind: Namespace
 metadata: {name: backend-devnet}

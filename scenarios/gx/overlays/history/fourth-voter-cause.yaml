@@ -1,5 +1,5 @@
-# srv1117946 is a server, and a voter of etcd: I WORK_RECORD_2025-12-13.md, session 6, 13 Dec.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# srv1117946 is a control-plane node and an etcd voter: I WORK_RECORD_2025-12-13.md, session 6, 13 Dec.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 apiVersion: v1
 kind: Node
 metadata:

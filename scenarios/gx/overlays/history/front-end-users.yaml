@@ -1,5 +1,5 @@
-# Users ask for the pages of the front end. chosen: all requests are for them, and what a page costs.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Users request pages from the front end. Assumed: all requests are for these pages, and the cost of a page.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 apiVersion: gxsim/v1alpha1
 kind: Model
 metadata: {name: front-end-users}

@@ -1,7 +1,7 @@
-# The web front end, with the label `tier: api` that cured it: I WORK_RECORD_2025-12-25.md, 25 Dec.
+# The web front end, with the label `tier: api` that fixed the incident: I WORK_RECORD_2025-12-25.md, 25 Dec.
 # The policy: I k8s/mainnet/messaging/network-policy.yaml, 25 Dec.
-# chosen: one replica, port 3000, its resources, the host's name, and an image that a registry has.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Assumed: one replica, port 3000, its resources, the host name, and that its image is in a registry.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: gx-wallet-frontend, namespace: backend-mainnet}

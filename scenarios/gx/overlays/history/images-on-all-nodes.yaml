@@ -1,6 +1,6 @@
-# The images 2.1.0 were imported on all four nodes: B docs/work-records/work_record_2025-12-14.md, 14 Dec.
-# chosen: so are the versions that run, as a restart of the rollout stands for the new version.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# The 2.1.0 images were imported on all four nodes: B docs/work-records/work_record_2025-12-14.md, 14 Dec.
+# Assumed: so were the running versions, because a rollout restart represents the new version.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 apiVersion: gxsim/v1alpha1
 kind: Model
 metadata: {name: images-on-all-nodes}

@@ -1,5 +1,5 @@
-# The least that a container and a pod of the backend had to request: B docs/reports/2025-11-17-ssl-ingress-deployment.md, 17 Nov.
-# B is the repository gx-protocol-backend; dates are of 2025.
+# The minimum requests of a backend container and pod: B docs/reports/2025-11-17-ssl-ingress-deployment.md, 17 Nov.
+# B is the repository gx-protocol-backend. Dates are in 2025.
 apiVersion: v1
 kind: LimitRange
 metadata: {name: backend-mainnet-limits, namespace: backend-mainnet}

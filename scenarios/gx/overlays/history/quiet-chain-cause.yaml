@@ -1,5 +1,5 @@
-# Nothing is written: the last event is of 11 December, 05:49:52 (I WORK_RECORD_2025-12-13.md, session 3, 13 Dec).
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Nothing is written. The last event was on 11 December at 05:49:52 (I WORK_RECORD_2025-12-13.md, session 3, 13 Dec).
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 apiVersion: gxsim/v1alpha1
 kind: Model
 metadata: {name: quiet-chain}

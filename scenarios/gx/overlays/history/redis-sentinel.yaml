@@ -1,6 +1,6 @@
 # Three pods of Redis Sentinel: B docs/PROJECT-STATUS-V3.md, 17 Nov; their version: B docs/reports/phase1-infrastructure-completion.md, 13 Nov.
-# chosen: the resources, as the manifest is not public.
-# B is the repository gx-protocol-backend; dates are of 2025.
+# The resources are assumed, because the manifest is not public.
+# B is the repository gx-protocol-backend. Dates are in 2025.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: redis-sentinel, namespace: backend-mainnet}

@@ -1,6 +1,6 @@
-# The submitter asks a peer of each organisation itself: it is given the address of the second, as in devnet and testnet
-# (I WORK_RECORD_2025-12-25.md, finding 4, 25 Dec). chosen: it submits nothing without that peer, as both have to endorse.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# The submitter itself calls a peer of each organisation, and is given the address of the second, as in devnet and testnet (I
+# WORK_RECORD_2025-12-25.md, finding 4, 25 Dec). Assumed: it submits nothing without that peer, because both must endorse.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 apiVersion: gxsim/v1alpha1
 kind: Model
 metadata: {name: submitter-asks-both}

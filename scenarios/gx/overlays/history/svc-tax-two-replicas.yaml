@@ -1,6 +1,6 @@
 # svc-tax runs only where its image is, with two replicas: I WORK_RECORD_2025-12-13.md, session 3, 13 Dec.
-# At noon it ran on srv1089624 and srv1092158 (gx/operated); chosen: one of the two pods is left on each.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# At noon it ran on srv1089624 and srv1092158 (gx/operated). Assumed: one pod remains on each.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: svc-tax, namespace: backend-mainnet}

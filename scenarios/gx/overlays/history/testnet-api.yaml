@@ -1,6 +1,6 @@
 # Two more API services of testnet, with their images and pods: B docs/work-records/2025-11-19-resource-cleanup-and-image-transfer.md, 19 Nov.
-# chosen: the node, and requests with which all pods of that day fit on it.
-# B is the repository gx-protocol-backend; dates are of 2025.
+# Assumed: the node, and requests that let all pods of that day fit on it.
+# B is the repository gx-protocol-backend. Dates are in 2025.
 ---
 apiVersion: apps/v1
 kind: Deployment

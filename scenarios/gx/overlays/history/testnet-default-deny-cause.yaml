@@ -1,6 +1,6 @@
-# The policies of backend-testnet, of which none admits monitoring: B docs/work-records/2025-11-19-monitoring-and-chaincode-mint.md, 19 Nov.
-# chosen: the rule of allow-dns. Left out: one for a gateway that did not run.
-# B is the repository gx-protocol-backend; dates are of 2025.
+# The policies of backend-testnet, none of which allows monitoring: B docs/work-records/2025-11-19-monitoring-and-chaincode-mint.md, 19 Nov.
+# The rule of allow-dns is assumed. A policy for a gateway that was not running is omitted.
+# B is the repository gx-protocol-backend. Dates are in 2025.
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -1,5 +1,5 @@
-# srv1117946 had none of the backend's five images; they were yet to be copied from srv1092158: B docs/work-records/2025-11-19-resource-cleanup-and-image-transfer.md, 19 Nov.
-# B is the repository gx-protocol-backend; dates are of 2025.
+# srv1117946 had none of the five backend images, which had not yet been copied from srv1092158: B docs/work-records/2025-11-19-resource-cleanup-and-image-transfer.md, 19 Nov.
+# B is the repository gx-protocol-backend. Dates are in 2025.
 ---
 apiVersion: v1
 kind: Node

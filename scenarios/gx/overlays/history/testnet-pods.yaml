@@ -1,6 +1,6 @@
-# The pods that testnet's backend had, and the five images that it needed: B docs/work-records/2025-11-19-resource-cleanup-and-image-transfer.md, 19 Nov.
-# chosen: all are new and meant for srv1117946, with requests that fit there; the sizes of the images, as in gx/operated.
-# B is the repository gx-protocol-backend; dates are of 2025.
+# The pods of the testnet backend, and the five images that it needed: B docs/work-records/2025-11-19-resource-cleanup-and-image-transfer.md, 19 Nov.
+# Assumed: all are new and target srv1117946, with requests that fit there. Image sizes are as in gx/operated.
+# B is the repository gx-protocol-backend. Dates are in 2025.
 ---
 apiVersion: apps/v1
 kind: Deployment

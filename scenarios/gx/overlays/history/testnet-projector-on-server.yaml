@@ -1,6 +1,6 @@
 # Testnet's projector ran on srv1089618, which had its image: B docs/work-records/2025-11-18-testnet-api-deployment-and-testing.md, 18 Nov.
-# chosen: a node selector keeps it there; a channel for testnet with a command in 100 s, as on mainnet.
-# B is the repository gx-protocol-backend; dates are of 2025.
+# Assumed: a node selector keeps it there, and testnet has a channel with one command per 100 s, like mainnet.
+# B is the repository gx-protocol-backend. Dates are in 2025.
 ---
 apiVersion: apps/v1
 kind: Deployment

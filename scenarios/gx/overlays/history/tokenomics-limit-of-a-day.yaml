@@ -1,5 +1,5 @@
 # svc-tokenomics is not ready once the projection is older than 24 h: I WORK_RECORD_2025-12-13.md, session 3, 13 Dec.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 apiVersion: gxsim/v1alpha1
 kind: Model
 metadata: {name: tokenomics-limit-of-a-day}

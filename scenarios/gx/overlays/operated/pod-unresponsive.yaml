@@ -1,4 +1,4 @@
-# The fault of gx/pod-unresponsive on the cluster as recorded, for the statement ha.pod_unresponsive of gx/claims.yaml.
+# The fault of gx/pod-unresponsive on the recorded cluster, for the statement ha.pod_unresponsive in gx/claims.yaml.
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: operated-pod-unresponsive}
@@ -13,4 +13,4 @@ spec:
       mode: one
       selector: {namespaces: [backend-mainnet], labelSelectors: {app: svc-identity}}
       at: 5m
-      duration: 10m                          # chosen: as in gx/pod-unresponsive; a restart ends it sooner
+      duration: 10m                          # chosen to match gx/pod-unresponsive; a restart ends it sooner

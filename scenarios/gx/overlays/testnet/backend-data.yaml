@@ -1,5 +1,5 @@
-# Testnet PostgreSQL and Redis; resources of §4.4, required node of §2.1. §6.2 counts 100Gi for the database and leaves the
-# 20Gi of Redis (§4.4) out of its total.
+# Testnet PostgreSQL and Redis, with the resources of §4.4 and the required node of §2.1. §6.2 counts 100Gi for the
+# database and omits the 20Gi of Redis (§4.4) from its total.
 ---
 apiVersion: v1
 kind: ServiceAccount

@@ -1,5 +1,5 @@
-# Testnet backend services. §4.4 says one or two replicas without figures, §2.1 about eight pods, §4.5 about 2 cores and 4 GB for
-# the namespace; chosen: one replica of each of the six, 200m and 384Mi, which makes 8 pods, 1.95 cores and 3.75Gi.
+# Testnet backend services. §4.4 gives one or two replicas but no resources, §2.1 about eight pods, and §4.5 about 2 cores and 4
+# GB for the namespace. Assumed: six services with one replica of 200m and 384Mi each, for 8 pods, 1.95 cores and 3.75Gi in total.
 # No NodePort is documented for testnet.
 ---
 apiVersion: v1

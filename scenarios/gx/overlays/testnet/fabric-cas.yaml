@@ -1,6 +1,6 @@
-# Testnet CAs. §2.1 and §6.2 count three, §4.4 lists ca-org1-testnet and ca-org2-testnet; chosen: three, the third for the
-# orderers' organisation. §4.4 gives 200m and 512Mi to two names in one line, which in §4.3 is a sum; chosen: each, as in §4.1.
-# No database is documented: the CAs keep their identities in SQLite on their volume.
+# Testnet CAs. §2.1 and §6.2 count three, but §4.4 lists ca-org1-testnet and ca-org2-testnet. Assumed: a third for the orderers'
+# organisation. §4.4 gives 200m and 512Mi for two names in one line, which in §4.3 means a sum. Assumed: each, as in §4.1.
+# No database is documented, so the CAs keep their identities in SQLite on their volume.
 ---
 apiVersion: v1
 kind: ConfigMap

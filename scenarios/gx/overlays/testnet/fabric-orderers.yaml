@@ -1,4 +1,4 @@
-# Testnet orderers: three (§2.1), Raft; resources of §4.4, volumes of §6.2. Preferred node: §2.1.
+# Three testnet Raft orderers (§2.1), with the resources of §4.4, the volumes of §6.2 and the preferred node of §2.1.
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -18,7 +18,7 @@ data:
   ORDERER_CONSENSUS_WALDIR: /var/hyperledger/production/orderer/etcdraft/wal
   ORDERER_CONSENSUS_SNAPDIR: /var/hyperledger/production/orderer/etcdraft/snapshot
   ORDERER_OPERATIONS_LISTENADDRESS: 0.0.0.0:9443
-  ORDERER_ADMIN_LISTENADDRESS: 127.0.0.1:7053                         # its default is 9443, too
+  ORDERER_ADMIN_LISTENADDRESS: 127.0.0.1:7053                         # its default is also 9443
   ORDERER_METRICS_PROVIDER: prometheus
 ---
 apiVersion: v1

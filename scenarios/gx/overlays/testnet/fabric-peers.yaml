@@ -1,4 +1,4 @@
-# Testnet peers and their state databases: two each (§2.1); resources of §4.4, volumes of §6.2.
+# Two testnet peers and their state databases (§2.1), with the resources of §4.4 and the volumes of §6.2.
 ---
 apiVersion: v1
 kind: ConfigMap

@@ -1,5 +1,5 @@
-# Testnet (planned): namespaces and quotas of §2.1. GB read as Gi. Limits, here and in devnet, are not documented; chosen:
-# twice the request, as §4.1 has it for orderers, peers and services.
+# Namespaces and quotas of the planned testnet (§2.1). GB is read as Gi. No limits are documented for testnet or devnet.
+# Assumed: twice the request, as in §4.1 for orderers, peers and services.
 ---
 apiVersion: v1
 kind: Namespace
@@ -20,7 +20,7 @@ spec:
   hard:
     requests.cpu: "8"
     requests.memory: 16Gi
-    persistentvolumeclaims: "5"    # its ten StatefulSets claim one volume each: five stay without, and so without a pod
+    persistentvolumeclaims: "5"    # its ten StatefulSets need one PVC each, so five get no PVC and no pod
 ---
 apiVersion: v1
 kind: ResourceQuota

@@ -1,4 +1,4 @@
-# Testnet network policies (§2.1, §5.1 (4)): isolated from mainnet; the backend routes inside as backend-mainnet does.
+# Testnet NetworkPolicies (§2.1, §5.1 (4)). Testnet is isolated from mainnet, and its backend has the flows of backend-mainnet.
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -22,7 +22,7 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: internal, namespace: fabric-testnet}
-spec:                              # open: only isolation is documented (§2.1); chosen: free traffic inside
+spec:                              # only isolation is documented (§2.1); assumed: all internal traffic is allowed
   podSelector: {}
   policyTypes: [Ingress, Egress]
   ingress: [{from: [{podSelector: {}}]}]

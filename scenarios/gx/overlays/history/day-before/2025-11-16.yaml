@@ -1,5 +1,5 @@
-# The day before the databases were found on srv1117946. They stood there as in gx/operated:
-# gx-protocol-backend docs/infrastructure/POD_DISTRIBUTION_ANALYSIS.md, 17 Nov 2025. chosen: all else as on 13 December.
+# The day before the databases were found on srv1117946. They were placed as in gx/operated:
+# gx-protocol-backend docs/infrastructure/POD_DISTRIBUTION_ANALYSIS.md, 17 Nov 2025. Assumed: the rest is as on 13 December.
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: 2025-11-16}

@@ -1,4 +1,4 @@
-# The change of 17 November: srv1117946 is kept for testnet.
+# The change of 17 November, which reserves srv1117946 for testnet.
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: 2025-11-17-taint}

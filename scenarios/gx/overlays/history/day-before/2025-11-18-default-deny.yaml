@@ -1,4 +1,4 @@
-# The change of 18 November: the backend denies what no policy admits, and none admits monitoring.
+# The change of 18 November: the backend gets a default-deny policy, and no policy allows monitoring.
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: 2025-11-18-default-deny}

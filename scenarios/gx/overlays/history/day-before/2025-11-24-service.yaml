@@ -1,4 +1,4 @@
-# The change that was found on 25 November. chosen: its day, which is not recorded.
+# The change that was found on 25 November. Its date is not recorded, and is assumed.
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: 2025-11-24-service}

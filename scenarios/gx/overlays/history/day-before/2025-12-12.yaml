@@ -1,6 +1,6 @@
-# Two days before Prometheus was found not to start. Its pod had a node from before its claim was named wrongly.
-# chosen: the name was wrong on this day; the record does not say since when. Images lie as in gx/operated.
-# No quota is recorded as full on this day, so that none is here.
+# Two days before Prometheus was found unable to start. Its pod was bound to a node before the PVC name became wrong.
+# Assumed: the name was already wrong on this day; the record does not say since when. Images are as in gx/operated.
+# No quota is recorded as exhausted on this day, so none is exhausted here.
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: 2025-12-12}

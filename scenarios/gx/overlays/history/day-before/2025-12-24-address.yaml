@@ -1,4 +1,4 @@
-# The change that was found on 25 December. chosen: its day, which is not recorded.
+# The change that was found on 25 December. Its date is not recorded, and is assumed.
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: 2025-12-24-address}

@@ -1,4 +1,4 @@
-# The day before mainnet was found to take no write, with the address of the peer still right.
+# The day before mainnet was found to accept no writes, with the peer's address still correct.
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: 2025-12-24}

@@ -1,7 +1,7 @@
-# cert-manager, MetalLB and a registry that no workload pulled from yet: I audit-outputs/vps2-*, vps4-*, 13 Dec.
+# cert-manager, MetalLB and a registry that no workload used yet: I audit-outputs/vps2-*, vps4-*, 13 Dec.
 # Version of cert-manager: B docs/reports/2025-11-17-ssl-ingress-deployment.md, 17 Nov.
-# chosen: the other versions; no requests, and nothing needs these pods. They only take their places.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Assumed: the other versions, no requests, and no dependency on these pods. They only occupy pod slots.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
 apiVersion: v1
 kind: List

@@ -1,10 +1,10 @@
-# The seven API services, and what else the backend had beside the report's objects. svc-identity and svc-tokenomics are
-# replaced whole, as hardly a field of theirs is the report's.
+# The seven API services, and the other backend objects that the report lacks. svc-identity and svc-tokenomics are
+# replaced entirely, because almost every field differs from the report.
 # Ports, resources, probes, rollout, spread (none for svc-tax), pull policy: B k8s/backend/deployments/svc-*.yaml, 16 Nov.
 # Three replicas each: I audit-outputs/vps2-*, 13 Dec.
 # Versions: svc-identity B docs/work-records/work_record_2025-12-10.md, 10 Dec; the others as in their manifests.
-# chosen: account, security context and the names of ConfigMap and Secret are those of gx.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Assumed: the ServiceAccount, the security context and the ConfigMap and Secret names are those of gx.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
 apiVersion: v1
 kind: List
@@ -213,7 +213,7 @@ spec:
   ports: [{name: metrics, port: 9091}]
 ---
 # B docs/architecture/DEPLOYMENT_ARCHITECTURE.md, 16 Nov; the minimums as lowered on 17 Nov
-# (B docs/reports/2025-11-17-ssl-ingress-deployment.md). chosen: they were not raised again.
+# (B docs/reports/2025-11-17-ssl-ingress-deployment.md). Assumed: they were not raised again.
 apiVersion: v1
 kind: LimitRange
 metadata: {name: backend-mainnet-limits, namespace: backend-mainnet}

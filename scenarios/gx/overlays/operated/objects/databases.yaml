@@ -1,5 +1,5 @@
-# Further Services of the databases: B k8s/infrastructure/database/postgres-service.yaml and cache/redis-service.yaml, 16 Nov.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Additional database Services: B k8s/infrastructure/database/postgres-service.yaml and cache/redis-service.yaml, 16 Nov.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
 apiVersion: v1
 kind: Service

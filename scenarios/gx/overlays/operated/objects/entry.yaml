@@ -1,6 +1,6 @@
-# How users came in: through one ingress-nginx pod. The Nginx on the hosts was a plan; Apache had their ports 80 and 443
-# and served nothing (I audit-outputs/vps3-*, vps5-*, 13 Dec).
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Users entered through a single ingress-nginx pod. Nginx on the hosts was only planned. Apache held their ports 80 and
+# 443 and served nothing (I audit-outputs/vps3-*, vps5-*, 13 Dec).
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
 # B k8s/ingress/backend-ingress.yaml, 17 Nov
 apiVersion: networking.k8s.io/v1
@@ -32,7 +32,7 @@ spec:
           - {path: /api/v1/fees, pathType: Prefix, backend: {service: {name: svc-tax, port: {number: 3007}}}}
           - {path: /api/v1/velocity-tax, pathType: Prefix, backend: {service: {name: svc-tax, port: {number: 3007}}}}
 ---
-# chosen: no such policy is public, yet users were answered on this way
+# Assumed: no such policy is public, but user requests did succeed on this route
 # (B docs/operations/INFRASTRUCTURE_FIXES_2025-11-25.md, 25 Nov).
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

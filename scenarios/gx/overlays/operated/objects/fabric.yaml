@@ -1,9 +1,9 @@
-# What Fabric had beside the report's objects.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# The Fabric objects that the report lacks.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
-# The one chaincode pod was gxtv3-chaincode-0 (I audit-outputs/vps2-*, 13 Dec), so it is not replaced while its node is silent.
+# The only chaincode pod was gxtv3-chaincode-0 (I audit-outputs/vps2-*, 13 Dec), so it is not replaced while its node is unreachable.
 # Version: I WORK_RECORD_2025-12-13.md, session 5. Name of the image: B docs/work-records/work_record_2025-12-02.md, 2 Dec.
-# chosen: the prefix gx-protocol/; all else, and its Service, as in gx.
+# Assumed: the prefix gx-protocol/. Everything else, including its Service, is as in gx.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: gxtv3-chaincode, namespace: fabric}

@@ -1,9 +1,9 @@
-# Testnet, all on srv1117946. It is not the one that the report plans (../../testnet): it has no CAs and one API service.
+# Testnet, entirely on srv1117946. Unlike the one that the report plans (../../testnet), it has no CAs and one API service.
 # Pods and their node: I audit-outputs/vps4-*, 13 Dec. Local volumes: I WORK_RECORD_2025-12-13.md, session 6.
 # The backend's images and node selector: B docs/work-records/2025-11-19-resource-cleanup-and-image-transfer.md, 19 Nov.
-# chosen: the same selector for Fabric; requests of Fabric and the databases as the report plans them; sizes of volumes,
-# Services, and the probes and requests of the backend as on mainnet; no quotas and no network policies.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Assumed: Fabric has the same selector. Fabric and the databases have the requests that the report plans. Volume sizes,
+# Services, and the backend's probes and requests are as on mainnet. There are no quotas or NetworkPolicies.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
 apiVersion: v1
 kind: List

@@ -1,5 +1,5 @@
-# What differs in the backend's Services, configuration and workers.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Differences in the backend's Services, configuration and workers.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
 # Neither svc-wallet nor api-gateway ran: I audit-outputs/vps2-*, 13 Dec.
 apiVersion: apps/v1
@@ -27,7 +27,7 @@ kind: Ingress
 metadata: {name: api-gateway, namespace: backend-mainnet}
 $patch: delete      # I audit-outputs/vps2-*, 13 Dec
 ---
-# chosen: it admits the Nginx of the hosts, which did not run; see objects/entry.yaml.
+# Deleting it is chosen, not recorded: it allows Nginx on the hosts, which was not running; see objects/entry.yaml.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: api-from-nodes, namespace: backend-mainnet}
@@ -39,15 +39,15 @@ kind: Service
 metadata: {name: ingress-nginx-controller, namespace: ingress-nginx}
 spec: {type: LoadBalancer}
 ---
-# Every Service sends to its own port: B k8s/backend/services/svc-*-nodeport.yaml, 16 Nov. Only the pods of svc-identity and
-# svc-tax declare and probe that port. The other Services of gx are as recorded.
+# Every Service targets its own port: B k8s/backend/services/svc-*-nodeport.yaml, 16 Nov. Only the pods of svc-identity
+# and svc-tax declare and probe that port. The other Services of gx match the records.
 apiVersion: v1
 kind: Service
 metadata: {name: svc-tokenomics, namespace: backend-mainnet}
 spec:
   ports: [{port: 3003, targetPort: 3003}]
 ---
-# The only address in Fabric is that of peer0-org1: B k8s/backend/config/backend-config.yaml, 13 Nov.
+# The only configured Fabric address is that of peer0-org1: B k8s/backend/config/backend-config.yaml, 13 Nov.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: backend, namespace: backend-mainnet}
@@ -75,9 +75,9 @@ spec:
               podAffinityTerm: {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: outbox-submitter}}}
       containers:
         - name: outbox-submitter
-          image: gx-protocol/outbox-submitter:2.0.8      # it ran on 14 Dec (I WORK_RECORD_2025-12-14.md); chosen: on 13 Dec, too
+          image: gx-protocol/outbox-submitter:2.0.8      # it ran on 14 Dec (I WORK_RECORD_2025-12-14.md); assumed: also on 13 Dec
           imagePullPolicy: IfNotPresent
-          # a default in its code, written out for the port: B workers/outbox-submitter/src/index.ts, 10 Dec
+          # A default in its code, made explicit for the port: B workers/outbox-submitter/src/index.ts, 10 Dec
           env: [{name: FABRIC_ORG2_PEER_ENDPOINT, value: "peer0-org2.fabric.svc.cluster.local:7051"}]
           resources: {requests: {cpu: 250m, memory: 512Mi}, limits: {memory: 1Gi}}
           startupProbe: null
@@ -111,8 +111,8 @@ spec:
           livenessProbe:
             {$patch: replace, httpGet: {path: /health, port: 9091}, initialDelaySeconds: 60, periodSeconds: 30, timeoutSeconds: 5, failureThreshold: 5}
 ---
-# The plan has the quota of gx (B docs/architecture/DEPLOYMENT_ARCHITECTURE.md, 16 Nov). The 29 pods that ran on 13 Dec have
-# limits of 33 CPU by their manifests, so its 32 cannot have held. chosen: no bound on them.
+# The plan has the same quota as gx (B docs/architecture/DEPLOYMENT_ARCHITECTURE.md, 16 Nov). The 29 pods that ran on 13
+# Dec have CPU limits totalling 33, so its limit of 32 cannot have applied. Assumed: no quota on CPU limits.
 apiVersion: v1
 kind: ResourceQuota
 metadata: {name: backend-mainnet, namespace: backend-mainnet}

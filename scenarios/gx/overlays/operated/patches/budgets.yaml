@@ -1,6 +1,6 @@
-# Budgets that did not exist. The backend has none (B k8s/, 3 Dec). Fabric got its two at 15:30: three orderers, as in gx, and
-# two of all peers, in objects/fabric.yaml (I WORK_RECORD_2025-12-13.md, session 5, 13 Dec).
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Removes the PDBs that did not exist. The backend has none (B k8s/, 3 Dec). Fabric got two at 15:30: one for three
+# orderers, as in gx, and one for two of all peers, in objects/fabric.yaml (I WORK_RECORD_2025-12-13.md, session 5, 13 Dec).
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,9 +1,9 @@
-# What differs in PostgreSQL and Redis of the backend.
-# chosen: one pod per node is preferred. The operator's manifests require it, but two pods of each shared srv1117946
-# (I audit-outputs/vps4-*, 13 Dec), and postgres-0, once deleted, ran there again beside postgres-1
-# (B docs/work-records/2025-11-17_infrastructure_distribution_analysis.md, 17 Nov). No scheduler does that against a
+# Differences in the backend's PostgreSQL and Redis.
+# Assumed: one pod per node is only preferred. The operator's manifests require it, but two pods of each shared srv1117946
+# (I audit-outputs/vps4-*, 13 Dec), and after postgres-0 was deleted it ran there again next to postgres-1
+# (B docs/work-records/2025-11-17_infrastructure_distribution_analysis.md, 17 Nov). The scheduler never violates a
 # required rule, so the live objects differed from the manifests.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
 # B k8s/infrastructure/database/postgres-statefulset.yaml, 16 Nov
 apiVersion: apps/v1

@@ -1,7 +1,7 @@
-# What differs in Fabric. Its manifests are not public; chosen: resources, probes and rules of placement are the report's.
+# Differences in Fabric. Its manifests are not public. Assumed: resources, probes and placement rules are as in the report.
 # Volumes of orderers and peers: I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec.
 # Volumes of CouchDB: B docs/work-records/work-record-2025-12-20.md, 20 Dec.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
 # The chaincode was a StatefulSet: objects/fabric.yaml.
 apiVersion: apps/v1

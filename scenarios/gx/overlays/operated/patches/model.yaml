@@ -1,5 +1,5 @@
-# What differs in the Model. A list replaces that of gx, unless it begins with `$patch: merge`.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Differences in the Model. A list replaces the one in gx, unless it begins with `$patch: merge`.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 apiVersion: gxsim/v1alpha1
 kind: Model
 metadata: {name: operated}
@@ -8,10 +8,10 @@ spec:
     regions:
       - {$patch: merge}
       - {name: americas, latitude: 33.45, longitude: -112.07, source: "Phoenix: B docs/infrastructure/LOADBALANCING.md, 16 Nov"}
-    links: []      # the report's 1-5 ms are refuted: 208 ms from Kuala Lumpur to Phoenix and back (I audit-reports/2025-12-17-*, 17 Dec)
+    links: []      # the report's 1-5 ms is refuted by a 208 ms round trip from Kuala Lumpur to Phoenix (I audit-reports/2025-12-17-*, 17 Dec)
 
   # ---- usage --------------------------------------------------------------------------------------------------------
-  # Only the memory of whole nodes is recorded. chosen: what such programs use when nearly idle; the hosts use the rest.
+  # Only the memory of whole nodes is recorded. Assumed: typical usage of these programs when nearly idle; the hosts use the rest.
   usage:
     - {namespace: fabric, workload: "peer*", cpu: 50m, memory: 300Mi, source: chosen}
     - {namespace: fabric, workload: "*", cpu: 20m, memory: 100Mi, source: chosen}
@@ -36,20 +36,20 @@ spec:
        source: "the rest of 6.7Gi: I audit-outputs/vps5-*, 13 Dec; chosen: cpu"}
     - {nodeSelector: {kubernetes.io/hostname: srv1117946}, cpu: 300m, memory: 1.65Gi,
        source: "the rest of 5.2Gi: I audit-outputs/vps4-*, 13 Dec; chosen: cpu"}
-  nodeUsage: []    # each entry needs a figure for the CPU, and none is recorded
+  nodeUsage: []    # each entry needs a CPU value, and none is recorded
 
   consensusGroups:
     - {$patch: merge}
     - {name: devnet-orderers, $patch: delete}      # there was no devnet: I audit-outputs/vps2-*, 13 Dec
 
-  # Which node has which is in nodes.yaml.
+  # nodes.yaml lists the images on each node.
   localImages:
     - {image: "gx-protocol/*", source: "I WORK_RECORD_2025-12-13.md, session 3, 13 Dec"}
 
-  # ---- what needs what ----------------------------------------------------------------------------------------------
+  # ---- dependencies -------------------------------------------------------------------------------------------------
   needs:
-    # The API services connect at their start, and /readyz runs a query. REDIS_HOST and the address of the peer come with the
-    # common ConfigMap, and no code of theirs uses them.
+    # The API services connect at start-up, and /readyz runs a query. REDIS_HOST and the peer's address come from the
+    # shared ConfigMap, but their code does not use them.
     - {from: backend-mainnet/Deployment/svc-identity, to: Service/postgres-primary, start: true,
        source: &api "B apps/*/src/controllers/health.controller.ts, 13 Nov"}
     - {from: backend-mainnet/Deployment/svc-identity, to: Service/postgres-primary, kind: ready, source: *api}
@@ -84,7 +84,7 @@ spec:
     - {from: backend-mainnet/Deployment/svc-tax, to: Projection/mainnet, kind: ready, olderThan: 365d, source: *year}
     - {from: backend-mainnet/Deployment/svc-tokenomics, to: Projection/mainnet, kind: ready, olderThan: 30d,
        source: "I WORK_RECORD_2025-12-13.md, session 3, 13 Dec"}
-    # Both probes of the submitter count rows. The projector takes a lock in the database, or ends. Each knows one peer.
+    # Both probes of the submitter count rows. The projector exits unless it gets a lock in the database. Each uses one peer.
     - {from: backend-mainnet/Deployment/outbox-submitter, to: Service/postgres-primary,
        source: &submitter "B workers/outbox-submitter/src/index.ts, 10 Dec"}
     - {from: backend-mainnet/Deployment/outbox-submitter, to: Service/postgres-primary, kind: ready, source: *submitter}
@@ -103,7 +103,7 @@ spec:
     - {from: backend-testnet/Deployment/outbox-submitter, to: Service/peer0-org1, namespace: fabric-testnet, source: *submitter}
     - {from: backend-testnet/Deployment/projector, to: Service/postgres-primary, start: true, source: *projector}
     - {from: backend-testnet/Deployment/projector, to: Service/peer0-org1, namespace: fabric-testnet, source: *projector}
-    # A peer without the chaincode endorses nothing, and still delivers blocks.
+    # A peer without the chaincode cannot endorse, but still delivers blocks.
     - {from: fabric/StatefulSet/peer0-org1, to: Service/couchdb-peer0-org1, start: true,
        source: &fabric "chosen: what Fabric 2.5 needs, as the manifests are not public"}
     - {from: fabric/StatefulSet/peer0-org1, to: Service/chaincode, kind: degrades, source: *fabric}
@@ -126,19 +126,19 @@ spec:
     - {from: fabric/StatefulSet/ca-org2, to: Service/ca-postgres, start: true, source: *fabric}
 
   # ---- users and request paths --------------------------------------------------------------------------------------
-  # Recorded: on 17 Nov the public name had three A records behind Cloudflare's proxy, and the load balancer one address,
-  # that of srv1089618 (B docs/reports/2025-11-17-ssl-ingress-deployment.md). On 25 Dec the load balancer had the address of
-  # srv1089624, and ports 80 and 443 of the three other nodes were not accessible (I WORK_RECORD_2025-12-25.md, 10). On 13 Dec
-  # no Nginx ran on the hosts (objects/entry.yaml). So in both records one node let users in; when that changed is not recorded.
-  # chosen: on 13 Dec it is still srv1089618, all users reach it, and nothing moves them when it fails.
+  # On 17 Nov the public name had three A records behind Cloudflare's proxy, and the load balancer had one address, that
+  # of srv1089618 (B docs/reports/2025-11-17-ssl-ingress-deployment.md). On 25 Dec it had the address of srv1089624, and
+  # ports 80 and 443 of the other three nodes were not accessible (I WORK_RECORD_2025-12-25.md, 10). On 13 Dec no Nginx
+  # ran on the hosts (objects/entry.yaml). So both records show a single entry node. When it changed is not recorded.
+  # Assumed: on 13 Dec it is still srv1089618, all users reach it, and there is no failover.
   dns: null
   edges: []
   populations:
     - {name: asia, latitude: 1.35, longitude: 103.82, edge: srv1089618, rate: 0.2, clients: 10,
        source: "B docs/reports/2025-11-17-ssl-ingress-deployment.md, 17 Nov: the load balancer's address; chosen: that it holds on 13 Dec; a few testers, in Asia"}
-  # No API service calls another one, or Redis. chosen: one write in 100 s, so that an hour without commits shows; the record
-  # has 103 blocks in six weeks (I WORK_RECORD_2025-12-13.md, session 5). No request goes to the five Services that send
-  # to a port which their pods do not declare.
+  # No API service calls another one or Redis. Assumed: one write per 100 s, so that an hour without commits is visible.
+  # The record shows 103 blocks in six weeks (I WORK_RECORD_2025-12-13.md, session 5). No request goes to the five
+  # Services that target a port which their pods do not declare.
   paths:
     - name: identity
       steps: [ingress-nginx/ingress-nginx-controller, backend-mainnet/svc-identity, backend-mainnet/postgres-primary]
@@ -182,7 +182,7 @@ spec:
     - {step: "backend-mainnet/svc-*", serviceTime: 3ms, servers: 8, source: "chosen: as in gx"}
     - {step: backend-mainnet/postgres-primary, serviceTime: 1ms, servers: 8, source: "chosen: as in gx, on 8 vCPU"}
 
-  # The one submitter sends a command, waits for its commit, and then takes the next.
+  # The single submitter sends a command, waits for its commit, and then takes the next.
   ledgers:
     - {$patch: merge}
     - name: mainnet
@@ -191,7 +191,7 @@ spec:
       source: "B workers/outbox-submitter/src/index.ts, 10 Dec; chosen: all else as in gx"
 
   # ---- storage ------------------------------------------------------------------------------------------------------
-  # chosen: each grows by its level in the six weeks since the cluster began, up to twice as fast.
+  # Assumed: each grows at its average rate over the six weeks since the cluster was created, or up to twice as fast.
   growth:
     - {name: ledger, namespace: fabric, workload: "orderer*", level: [820k, 820k], perDay: [20k, 40k],
        source: &ledger "I WORK_RECORD_2025-12-13.md, session 2, 13 Dec"}
@@ -208,9 +208,9 @@ spec:
        source: "37 days, none removed: I WORK_RECORD_2025-12-14.md, 14 Dec"}
     - {name: testnet chain, namespace: fabric-testnet, workload: "*", level: [1M, 4M], source: "chosen: as mainnet"}
     - {name: testnet rows, namespace: backend-testnet, workload: "*", level: [0, 100M], source: "chosen: as mainnet"}
-  # Images, and the share that the first pruning freed: I WORK_RECORD_2025-12-14.md, 14 Dec. The rest makes up the fill of
-  # noon, without volumes: 312, 234, 205 and 75 Gi (I audit-outputs, 13 Dec). Growth is that since 23 Nov
-  # (B docs/reports/disk-cleanup-report-2025-11-23.md); chosen: all of it is images.
+  # Images, and the share that the first pruning freed: I WORK_RECORD_2025-12-14.md, 14 Dec. The rest makes up the usage
+  # at noon, excluding volumes: 312, 234, 205 and 75 Gi (I audit-outputs, 13 Dec). Growth is measured since 23 Nov (B
+  # docs/reports/disk-cleanup-report-2025-11-23.md). Assumed: all growth is images.
   hostGrowth:
     - {name: images, nodeSelector: {kubernetes.io/hostname: srv1089618}, level: [210Gi, 210Gi], unusedShare: [0.6, 0.6],
        perDay: [4Gi, 4Gi], source: &images "I WORK_RECORD_2025-12-14.md, 14 Dec"}
@@ -229,12 +229,12 @@ spec:
     - {name: system, nodeSelector: {kubernetes.io/hostname: srv1117946}, level: [14Gi, 14Gi],
        source: "the rest: I audit-outputs/vps4-*, 13 Dec"}
     - {name: etcd, nodeSelector: {node-role.kubernetes.io/etcd: "true"}, level: [484M, 484M], source: *images}
-  # Jobs for PostgreSQL and Redis ran every 6 h, and never made a valid copy. Nothing else was copied by a schedule that worked.
+  # Backup Jobs for PostgreSQL and Redis ran every 6 h but never made a valid copy. There was no other working scheduled backup.
   backups: []
   stores:
     - {name: independent, namespace: backend-mainnet, workload: postgres, podsWithData: [postgres-0], noBackup: true,
        source: "B docs/operations/INFRASTRUCTURE_FIXES_2025-11-25.md, 25 Nov; I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec"}
-    # Neither configuration nor command of Redis has replicaof, so each of the three is a master.
+    # Neither the configuration nor the command of Redis has replicaof, so all three are masters.
     - {name: append-only file, namespace: backend-mainnet, workload: redis, powerLoss: [0s, 2s], noBackup: true,
        source: "B k8s/infrastructure/cache/redis-config.yaml, 16 Nov; I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec"}
     - {name: Raft group, namespace: fabric, workload: "orderer*", replicas: 4, failover: [1s, 10s], restoreRate: [20M, 100M],
@@ -248,7 +248,7 @@ spec:
     - {name: one instance, namespace: backend-testnet, workload: "*", noBackup: true, source: *none}
     - {name: metrics and logs, namespace: monitoring, workload: "*", noBackup: true,
        source: "I audit-reports/INFRASTRUCTURE_AUDIT_REPORT.md, 13 Dec"}
-  storageStatements: []      # the report's figures are about gx
+  storageStatements: []      # the report's values describe gx
   failureRates:
     - {target: node, mttr: [4h, 8h], source: "chosen: as in gx"}
     - {target: disk, mtbf: 1825d, mttr: [4h, 8h], source: "chosen: as in gx"}
@@ -260,8 +260,8 @@ spec:
     source: "B docs/reports/2025-11-19-enterprise-monitoring-implementation.md, 19 Nov; chosen: periods and series as in gx"
   alerts: []
 
-  # ---- durations of pods --------------------------------------------------------------------------------------------
-  # None is recorded. These are the ones of gx, without devnet.
+  # ---- pod timings --------------------------------------------------------------------------------------------------
+  # None are recorded. These are the ones in gx, without devnet.
   podTimings:
     - {labels: {app: orderer}, ready: 5s, stop: 2s, source: chosen}
     - {labels: {app: peer}, ready: 10s, stop: 5s, source: chosen}

@@ -1,7 +1,7 @@
-# What differs in monitoring. Its manifests are not public; chosen: all else is as in the report.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Differences in monitoring. Its manifests are not public. Everything else is chosen to match the report.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
-# No exporter of CouchDB ran: I audit-reports/INFRASTRUCTURE_AUDIT_REPORT.md, 13 Dec.
+# No CouchDB exporter ran: I audit-reports/INFRASTRUCTURE_AUDIT_REPORT.md, 13 Dec.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: couchdb-exporter, namespace: monitoring}
@@ -17,7 +17,7 @@ kind: NetworkPolicy
 metadata: {name: couchdb-exporter, namespace: monitoring}
 $patch: delete
 ---
-# It names its claim: B docs/work-records/work_record_2025-12-14.md, 14 Dec. chosen: the right one; on that day it was another.
+# It names its PVC: B docs/work-records/work_record_2025-12-14.md, 14 Dec. Assumed: the correct one, although that day it was wrong.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: prometheus, namespace: monitoring}
@@ -34,8 +34,8 @@ kind: PersistentVolumeClaim
 metadata: {name: loki-data, namespace: monitoring}
 spec: {resources: {requests: {storage: 100Gi}}}
 ---
-# The jobs of the two workers: B docs/reports/2025-11-19-enterprise-monitoring-implementation.md, 19 Nov.
-# chosen: no job for the API services, whose ports the policy of that day leaves closed; the other jobs as in gx.
+# The scrape jobs of the two workers: B docs/reports/2025-11-19-enterprise-monitoring-implementation.md, 19 Nov.
+# Assumed: no job for the API services, whose ports that day's policy blocks. The other jobs are as in gx.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: prometheus, namespace: monitoring}
@@ -88,8 +88,8 @@ data:
           - {targets: ["projector-metrics.backend-mainnet:9091"], labels: {environment: mainnet}}
           - {targets: ["projector-metrics.backend-testnet:9091"], labels: {environment: testnet}}
 ---
-# Names, limits, durations and severities: B docs/reports/2025-11-19-enterprise-monitoring-implementation.md, 19 Nov.
-# chosen: the expressions, which are not public. Ten more of its 18 rules read series that are not simulated or not scraped.
+# Names, thresholds, durations and severities: B docs/reports/2025-11-19-enterprise-monitoring-implementation.md, 19 Nov.
+# The expressions are not public, and are assumed. Ten more of the 18 rules read series that are not simulated or not scraped.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: prometheus-rules, namespace: monitoring}
@@ -131,7 +131,7 @@ data:
             for: 5m
             labels: {severity: warning}
 ---
-# No receiver was set up: B docs/reports/2025-11-19-enterprise-monitoring-implementation.md, 19 Nov. chosen: still none.
+# No receiver was set up: B docs/reports/2025-11-19-enterprise-monitoring-implementation.md, 19 Nov. Assumed: there is still none.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: alertmanager, namespace: monitoring}

@@ -1,17 +1,17 @@
 # The nodes, and the operator's own images on each.
 # Sizes: I audit-outputs/vps2-* to vps5-*, 13 Dec. `df -h` and `free -h` count in powers of two, so 399G is 399Gi.
-#   chosen: nothing is reserved but the 5 % of the disk at which K3s evicts.
-# MetalLB gave out addresses (I audit-outputs/vps2-*, 13 Dec). The server that joined that evening had ServiceLB off
-#   (I commands-reference/MIGRATION_COMMANDS_LOG_PHASE3_ONWARDS.md, 13 Dec); chosen: so had these, as no pod of it is listed.
+#   Assumed: nothing is reserved except the 5% of the disk at which K3s evicts.
+# MetalLB assigned addresses (I audit-outputs/vps2-*, 13 Dec). The K3s server that joined that evening had ServiceLB disabled
+#   (I commands-reference/MIGRATION_COMMANDS_LOG_PHASE3_ONWARDS.md, 13 Dec). Assumed: so did these, as no ServiceLB pod is listed.
 # Images were copied to nodes by hand, and no registry had them (I WORK_RECORD_2025-12-13.md, session 3).
-#   svc-identity 2.0.8 on the three servers: B docs/work-records/work_record_2025-12-10.md, 10 Dec.
+#   svc-identity 2.0.8 on the three control-plane nodes: B docs/work-records/work_record_2025-12-10.md, 10 Dec.
 #   projector 2.0.8, imported on one node only: B docs/work-records/work_record_2025-12-11.md, 11 Dec.
-#   testnet's on srv1117946: B docs/work-records/2025-11-19-resource-cleanup-and-image-transfer.md, 19 Nov.
-#   Each other image is on the nodes that ran it (placement.yaml); chosen: on no other.
+#   The testnet images on srv1117946: B docs/work-records/2025-11-19-resource-cleanup-and-image-transfer.md, 19 Nov.
+#   Every other image is on the nodes that ran it (placement.yaml). Assumed: it is on no other node.
 #   Sizes of svc-identity, projector, outbox-submitter and chaincode: I audit-outputs/vps2-*, vps3-*, 13 Dec;
 #   of outbox-submitter 2.0.8 and five more API services: I WORK_RECORD_2025-12-14.md, 14 Dec.
-#   chosen: other versions are as large, and svc-tax is as large as svc-governance.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+#   Assumed: other versions have the same size, and svc-tax is as large as svc-governance.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
 apiVersion: v1
 kind: Node

@@ -1,6 +1,6 @@
-# Where pods ran: I audit-outputs/vps2-* to vps5-*, 13 Dec. Pods that are not named ran where gx has them;
-# for the one CoreDNS pod see I WORK_RECORD_20251214.md, 14 Dec. chosen: the rest of kube-system, which no audit lists, is beside it.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# Where pods ran: I audit-outputs/vps2-* to vps5-*, 13 Dec. Pods that are not listed here ran where gx places them.
+# The only CoreDNS pod: I WORK_RECORD_20251214.md, 14 Dec. Assumed: the rest of kube-system, which no audit lists, is on its node.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 apiVersion: gxsim/v1alpha1
 kind: Placement
 metadata: {name: operated}
@@ -28,8 +28,8 @@ spec:
     - {namespace: backend-mainnet, pod: redis-2, node: srv1089618}
     - {namespace: backend-mainnet, deployment: outbox-submitter, nodes: [srv1089618]}
     - {namespace: backend-mainnet, deployment: projector, nodes: [srv1089618]}
-    # Each API service has three pods (vps2-*). The audits list those of srv1089618 (vps3-*) and srv1092158 (vps5-*), and none
-    # on srv1117946 (vps4-*); so the rest ran on srv1089624, whose audit has no list of its own pods.
+    # Each API service has three pods (vps2-*). The audits list those on srv1089618 (vps3-*) and srv1092158 (vps5-*),
+    # and none on srv1117946 (vps4-*). So the rest ran on srv1089624, whose audit does not list its pods.
     - {namespace: backend-mainnet, deployment: svc-identity, nodes: [srv1089618, srv1089624, srv1092158]}
     - {namespace: backend-mainnet, deployment: svc-admin, nodes: [srv1089618, srv1089624, srv1092158]}
     - {namespace: backend-mainnet, deployment: svc-organization, nodes: [srv1089624, srv1092158, srv1092158]}
@@ -60,10 +60,10 @@ spec:
     - {namespace: cert-manager, deployment: cert-manager, nodes: [srv1117946]}
     - {namespace: cert-manager, deployment: cert-manager-cainjector, nodes: [srv1117946]}
     - {namespace: cert-manager, deployment: cert-manager-webhook, nodes: [srv1117946]}
-    # They ran (vps2-*), and the lists of the other three nodes lack them; so it is with the rest of monitoring, which gx has there
+    # They were running (vps2-*) but are not listed on the other three nodes. The same holds for the rest of monitoring, which gx puts here.
     - {namespace: ingress-nginx, deployment: ingress-nginx-controller, nodes: [srv1089624]}
     - {namespace: metallb-system, deployment: controller, nodes: [srv1089624]}
-    # The audit of the node lacks these two; the list of all pods that was made before the reinstallation has them there:
+    # The node's audit omits these two, but the list of all pods made before the reinstallation shows them there:
     # I commands-reference/MIGRATION_COMMANDS_LOG_PHASE3_ONWARDS.md, part 4.1, 13 Dec
     - {namespace: monitoring, pod: prometheus-0, node: srv1117946}
     - {namespace: registry, deployment: registry, nodes: [srv1117946]}

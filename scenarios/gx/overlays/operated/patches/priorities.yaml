@@ -1,6 +1,6 @@
-# No priority classes: no manifest of the backend names one (B k8s/, 3 Dec). chosen: nor did those of Fabric and monitoring,
-# which are not public. Workloads that differ in more lose their class in their own patch.
-# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+# No PriorityClasses: no backend manifest names one (B k8s/, 3 Dec). Assumed: neither did those of Fabric and
+# monitoring, which are not public. Workloads with other differences lose their class in their own patch.
+# B is the repository gx-protocol-backend, and I is gx-infra-arch. Dates are in 2025.
 ---
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass

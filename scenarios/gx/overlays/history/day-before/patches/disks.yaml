@@ -1,8 +1,8 @@
 # The disks after the clean-up: gx-protocol-backend docs/reports/disk-cleanup-report-2025-11-23.md, 23 Nov 2025.
-# They held 233, 174, 143 and 44 Gi, as df counts. srv1089618 had 102 GB in containerd, and 85 images in Docker, of
-# which 76 were unused; it had filled 301 Gi in the 25 days since the cluster began, which is 12 Gi a day.
-# chosen: the share of Docker's images holds for those of containerd, the only ones that a kubelet removes; all growth is
-# images; the other disks grow as they have since the start; the volumes are those of gx/operated, and "the rest" is less by them.
+# According to df, they held 233, 174, 143 and 44 Gi. srv1089618 had 102 GB in containerd, and 85 images in Docker, of
+# which 76 were unused. It had filled 301 Gi in the 25 days since the cluster was created, or 12 Gi per day.
+# Assumed: the unused share in Docker also applies to containerd, whose images are the only ones that a kubelet removes. All
+# growth is images. The other disks keep their average growth. Volumes are as in gx/operated and are subtracted from "the rest".
 apiVersion: gxsim/v1alpha1
 kind: Model
 metadata: {name: disks}
