@@ -159,11 +159,11 @@ def _workload_caveats(search: FixSearch, advice: Advice, target: Target) -> Iter
         after = search.simulate(advice.fixes)
         if subject in after.by_subject and not after.by_subject[subject].is_direct:
             cause = after.first_causes(list(after.by_subject)).get(subject)
-            yield f"it keeps an endpoint, but {cause.name if cause else 'a dependency'} needs a fix too"
+            yield f"it also needs a fix for {cause.name if cause else 'a dependency'}"
     elif search.candidates.selects_primary(subject, workload):
         store = store_in_force(search.case.model.stores, target.namespace, target.name)
         missing = "replication and failover" if store and not store.replicas else "failover"
-        yield f"set up {missing}: only the primary pod serves"
+        yield f"set up {missing} to another pod"
     if broken := search.broken_pods(subject, target):
         names = [f"{state.pod_names[pod]} on {state.nodes[node].name}" for pod, node in broken.items()]
         yield f"first repair {listed(names, 2)} (not Ready before the failure)"

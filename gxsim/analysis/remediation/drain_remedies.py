@@ -70,12 +70,13 @@ def budget_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], p
     if never_allows(pdb):
         text = f"{edit}: it allows no eviction, however many replicas there are"
         return Remedy(text) if operator or owner.replicas < 2 else _patch_pdb(pdb, ONE_AT_A_TIME, text)
-    if remedy := _unhealthy(state, pdb) or _switchover(state, pod, pdb, drained_nodes):
+    if remedy := _unhealthy(state, pod, pdb) or _switchover(state, pod, pdb, drained_nodes):
         return remedy
     selects_role = pdb.selector and role_keys(state, pdb.selector, [pod])
-    # An operator sets up further members itself. Its Deployments, such as Rook's, are not sized by a replica count.
-    is_operated = owner.workload.operator_owner and owner.kind != "Deployment"
-    if not (selects_role or is_operated) and (hazard := check_scale_up(state, pod)):
+    controller = top_controller(owner)
+    if controller.kind not in KINDS and not selects_role:
+        return Remedy(f"follow the node maintenance guide of the operator that owns it ({controller.kind})")
+    if not selects_role and (hazard := check_scale_up(state, pod)):
         return Remedy(f"{edit} during the drain: scaling is unsafe, because {hazard}")
     extra, problem = _further_replicas(state, pod, row, drained_nodes, profile)
     if problem:
@@ -108,7 +109,7 @@ def _patch_pdb(pdb: PodDisruptionBudget, spec: Mapping[str, object], text: str) 
     return Remedy(text, patches=(Patch("PodDisruptionBudget", pdb.namespace, pdb.name, spec, notes=(f"Fix: {text}",)),))
 
 
-def _unhealthy(state: ClusterState, pdb: PodDisruptionBudget) -> Remedy | None:
+def _unhealthy(state: ClusterState, blocked_pod: int, pdb: PodDisruptionBudget) -> Remedy | None:
     """Advise repairing the unready pods that the PDB selects. Return None if that would not allow an eviction."""
     covered = np.array(
         [pdb in selecting(state, template.namespace, template.labels) for template in state.templates], bool
@@ -120,8 +121,9 @@ def _unhealthy(state: ClusterState, pdb: PodDisruptionBudget) -> Remedy | None:
     running = [state.pod_key(pod) for pod in unready if state.pod_node[pod] != PENDING]
     if running:
         return Remedy(f"repair {' and '.join(running[:2])} first, because the PDB counts healthy pods")
-    workloads = sorted({workload_of(state, pod) for pod in unready})
-    return Remedy(f"uncordon a node for the Pending pods of {' and '.join(workloads[:2])} first, or add one")
+    cordoned = set(np.flatnonzero(state.unschedulable).tolist()) - {int(state.pod_node[blocked_pod])}
+    action = "uncordon or add a node" if cordoned else "add a node"
+    return Remedy(f"{action} first: its PDB waits for a Pending pod")
 
 
 def _switchover(state: ClusterState, pod: int, pdb: PodDisruptionBudget, drained_nodes: Sequence[int]) -> Remedy | None:
@@ -170,11 +172,9 @@ def _exchanged(labels: Mapping[str, str], others: Mapping[str, str], keys: Colle
 
 
 def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> Remedy:
-    """Scale the object that decides the replica count: a custom resource, an HPA or the workload itself."""
+    """Scale the object that decides the replica count: an HPA or the workload itself."""
     controller, patches = top_controller(owner), list(hpa_patches(state.cluster, owner.workload, replicas))
-    if controller.kind not in KINDS:
-        how, patches = f"set {controller.kind} {controller.name} to {replicas} pods", []
-    elif patches:
+    if patches:
         how = f"set minReplicas of HPA {patches[0].name} to {replicas}"
     else:
         name = f"{controller.kind.lower()}/{controller.name}"

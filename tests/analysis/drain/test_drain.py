@@ -102,10 +102,10 @@ def test_a_plan_that_still_blocks_a_node_is_no_help(tmp_path: Path) -> None:
     assert (plan.done, plan.helped_s) == (False, None)
 
 
-def test_pods_of_an_operator_are_scaled_in_its_own_object(tmp_path: Path) -> None:
+def test_pods_of_an_operator_are_left_to_the_operator(tmp_path: Path) -> None:
     plan = drained(tmp_path, yaml_stream(*cloudnative_pg(2), budget(CNPG, minAvailable=2)), "node-0")
-    assert ["Cluster db to 3" in remedy for remedy in remedies(plan)] == [True]
-    assert plan.helped_s is not None
+    assert ["operator that owns it (Cluster)" in remedy for remedy in remedies(plan)] == [True]
+    assert plan.helped_s is None
 
 
 def test_a_budget_of_an_operator_is_relaxed_in_its_own_object(tmp_path: Path) -> None:

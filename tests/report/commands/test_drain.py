@@ -19,6 +19,7 @@ from tests.support.cases.capacity import (
     written,
 )
 from tests.support.cases.real_clusters import REAL_CLUSTERS, busiest_node, load_real_cluster
+from tests.support.paths import SHARED, TESTS
 
 
 def invoke(path, *words):
@@ -84,3 +85,37 @@ def test_drain_headroom_and_whatif_see_the_same_changed_cluster(tmp_path):
 def test_default_output_fits_one_screen(name):
     case = load_real_cluster(name)
     assert_fits_screen(screen(gxsim.drain(case, busiest_node(case), advise=False)))
+
+
+def test_the_cause_is_that_of_the_longest_outage():
+    plan = gxsim.upgrade(TESTS.parent / "docs/example/shop.yaml", advise=False)
+    assert {row["service"]: row["needs"] for row in plan.services.rows()}["shop/web"] == "shop/Service/postgres"
+
+
+def test_the_only_control_plane_node_is_pointed_out(tmp_path):
+    path = written(tmp_path, node("s1", server=True), *workers(2), *workload("web", 2))
+    assert [gxsim.drain(path, name).only_control_plane_node for name in ("s1", "n1")] == ["s1", ""]
+
+
+def test_json_has_the_verdict_of_the_status_word(tmp_path):
+    plan = gxsim.drain(written(tmp_path, *workers(2), *workload("web", 1)), "n1")
+    for answer in (render(plan, namespace=name, with_fixes=False) for name in ("", "shop")):
+        assert answer.document()["verdict"] == str(answer.verdict)
+
+
+def test_the_fix_of_an_outage_precedes_unblocking_the_drain(tmp_path):
+    objects = [*workload("web", 3), builders.pdb("web", minAvailable=3), *workload("db", 1, local=True)]
+    path = written(tmp_path, *workers(3), *objects)
+    database_node = next(pod["node"] for pod in gxsim.place(path).pods().rows() if pod["workload"] == "default/db")
+    safeguard, unblock = render(gxsim.drain(path, database_node, timeout_s="2m")).fixes[:2]
+    assert "until uncordon" in safeguard.text
+    assert "PDB web" in unblock.text
+
+
+def test_pods_of_an_operator_are_not_scaled():
+    dump = SHARED / "truth/dumps/oneke-rke2/dump.tar.gz"
+    if not dump.exists():
+        pytest.skip("the snapshots are not beside this checkout")
+    plan = gxsim.drain(dump, "onekube-ip-172-16-100-5", timeout_s="1m", advise=False)
+    (remedy,) = {row["remedy"] for row in plan.obstacles.rows() if row["blocks"]}
+    assert remedy == "follow the node maintenance guide of the operator that owns it (InstanceManager)"
