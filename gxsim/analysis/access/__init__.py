@@ -1,1 +1,4 @@
-"""``gxsim reach`` and ``gxsim can-i``. Start with ``reach`` or ``can_i``."""
+"""``gxsim reach`` (network policies) and ``gxsim can-i`` (RBAC).
+
+Start with ``reach`` or ``can_i``. They build on the packages ``connectivity`` and ``rbac``.
+"""

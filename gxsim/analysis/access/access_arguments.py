@@ -1,4 +1,4 @@
-"""The request and the subject that a user means, who writes them as for ``kubectl auth can-i``.
+"""Parse the verb, resource and subject of ``can-i``, which are written as for ``kubectl auth can-i``.
 
 Source: Complete and resourceFor in k8s.io/kubectl pkg/cmd/auth/cani.go.
 """
@@ -20,7 +20,7 @@ from gxsim.model.k8s.rbac import ACCOUNT, ANY, GROUP, Request, Rule, Subject, su
 
 _VERSION = re.compile(r"v\d+((alpha|beta)\d+)?(\.|$)")
 _ACCOUNT_WORDS = ("sa", "serviceaccount", "serviceaccounts")
-_INSTEAD = {  # what kubectl's commands and everyday words are for RBAC
+_INSTEAD = {  # the RBAC equivalents of kubectl commands and everyday words
     "exec": "create pods --subresource exec",
     "logs": "get pods --subresource log",
     "read": "get, list or watch",
@@ -31,7 +31,7 @@ _INSTEAD = {  # what kubectl's commands and everyday words are for RBAC
 
 @dataclass(slots=True)
 class Arguments:
-    """Reads arguments against what a cluster has; ``notes`` receives what the user has to know about the reading."""
+    """Resolves arguments against a cluster. ``notes`` collects the assumptions made in interpreting them."""
 
     cluster: Cluster
     permissions: Permissions
@@ -39,9 +39,11 @@ class Arguments:
     notes: list[Note] = field(default_factory=list)
 
     def request(self, verb: str, text: str, subresource: str | None, namespace: str) -> tuple[Request, bool]:
-        """The request for *verb* on *text*, a URL or ``RESOURCE[/NAME]``, and whether its resource is in namespaces.
+        """Build the request for *verb* on *text*, a URL or ``RESOURCE[/NAME]``, and say whether it is namespaced.
 
-        Raises ScenarioError with the nearest verb, resource or subresource.
+        Unlike kubectl, this reads ``pods/exec`` as a subresource, and asks for a cluster-scoped resource in no
+        namespace, as a real request does. Raises ScenarioError, with a suggestion, for an unknown verb, resource or
+        subresource.
         """
         rules = list(dict.fromkeys(rule for role in self.permissions.roles.values() for rule in role.rules))
         if text.startswith("/"):
@@ -63,7 +65,8 @@ class Arguments:
             raise ScenarioError(
                 text, "expected RESOURCE or RESOURCE/NAME; pass a subresource with ", Argument("subresource")
             )
-        # A role is bound in a namespace, and a Namespace is in itself (k8s.io/apiserver pkg/endpoints/request).
+        # A role is bound within a namespace, and a Namespace counts as inside itself (k8s.io/apiserver
+        # pkg/endpoints/request).
         namespaced = resource.namespaced or verb == "bind"
         if not namespaced:
             namespace = name if (resource.plural, resource.group) == ("namespaces", "") else ""
@@ -71,39 +74,45 @@ class Arguments:
         return Request(verb=verb, subresource=subresource or "", **names), namespaced
 
     def _resource(self, text: str, known: Sequence[Resource]) -> Resource:
-        """The resource that *text* means: ``deploy``, ``deployments.apps``, ``deployments.v1.apps``."""
+        """Resolve text such as ``deploy``, ``deployments.apps`` or ``deployments.v1.apps`` to a resource."""
         name, dot, group = text.lower().partition(".")
         group = _VERSION.sub("", group, count=1) if _VERSION.match(group) else group
         if name == ANY:
             return Resource(ANY, group)
-        named = [one for one in known if name == one.plural] + [one for one in known if name in one.names]
+        named = [resource for resource in known if name == resource.plural] + [
+            resource for resource in known if name in resource.names
+        ]
         if group == ANY and named:
             return Resource(named[0].plural, ANY, named[0].namespaced)
-        fitting = [one for one in named if not dot or one.group == group]
-        fitting = fitting or [one for one in named if one.group.startswith(f"{group}.")]
-        if served := [one for one in fitting if one.is_served]:
+        matches = [resource for resource in named if not dot or resource.group == group]
+        matches = matches or [resource for resource in named if resource.group.startswith(f"{group}.")]
+        if served := [resource for resource in matches if resource.is_served]:
             return served[0]
-        if len(groups := dict.fromkeys(fitting)) > 1:
+        if len(groups := dict.fromkeys(matches)) > 1:
             raise ScenarioError(text, f"several groups have this resource; write {' or '.join(map(str, groups))}")
-        if fitting:
-            return fitting[0]
-        if "." in group and not any(one.is_served and one.group == group for one in known):
-            near = nearest_name(text, [str(one) for one in known if one.group])
+        if matches:
+            return matches[0]
+        if "." in group and not any(resource.is_served and resource.group == group for resource in known):
+            near = nearest_name(text, [str(resource) for resource in known if resource.group])
             hint = f"; did you mean {near!r}?" if near else ""
             self._assume(text, f"a namespaced resource; not defined in the input{hint}")
             return Resource(name, group, is_served=False)
-        by_name = {word: one for one in reversed(known) for word in (one.plural, *one.names)}
-        meant = named[0] if named else by_name.get(nearest_name(name, by_name))
-        hint = f"did you mean {str(meant)!r}?" if meant else "write custom resources as PLURAL.GROUP"
+        by_name = {word: resource for resource in reversed(known) for word in (resource.plural, *resource.names)}
+        suggestion = named[0] if named else by_name.get(nearest_name(name, by_name))
+        hint = f"did you mean {str(suggestion)!r}?" if suggestion else "write custom resources as PLURAL.GROUP"
         raise ScenarioError(text, f"unknown resource; {hint}")
 
     def subject(self, text: str, namespace: str) -> Subject:
-        """The user or account that *text* means, or the account of a workload; one in *namespace* comes first.
+        """Resolve *text* to a user, a ServiceAccount, or the ServiceAccount of a workload, preferring *namespace*.
 
-        Raises ScenarioError for an account or workload that the input lacks, and for a name that several have.
+        Raises ScenarioError for a ServiceAccount or workload that the input lacks, and for an ambiguous name.
         """
-        bound = [subject_of_user(one.user) for one in self.permissions.subjects if one.user]
-        accounts = {*stated_accounts(self.cluster), *self.workloads, *(one for one in bound if one.kind == ACCOUNT)}
+        bound = [subject_of_user(subject.user) for subject in self.permissions.subjects if subject.user]
+        accounts = {
+            *stated_accounts(self.cluster),
+            *self.workloads,
+            *(subject for subject in bound if subject.kind == ACCOUNT),
+        }
         user = subject_of_user(text)
         if user in bound or user in accounts:
             return user
@@ -112,41 +121,45 @@ class Arguments:
         targets = [target for targets in self.workloads.values() for target in targets]
         if "/" in text and ":" not in text:
             refuse_if_left_out(self.cluster.notes, text)
-            names = [*(one.key for one in accounts), *(one.key for one in targets)]
-            names += [*(f"sa/{one.name}" for one in accounts), *(one.written.partition("/")[2] for one in targets)]
-            names += [*(f"{one.namespace}/sa/{one.name}" for one in accounts), *(one.written for one in targets)]
+            names = [account.key for account in accounts] + [f"sa/{account.name}" for account in accounts]
+            names += [f"{account.namespace}/sa/{account.name}" for account in accounts]
+            for target in targets:
+                names += [target.key, target.written, target.written.partition("/")[2]]
             hint = unknown_name(text, sorted(set(names)))
             raise ScenarioError(Argument("as_user", text), f"the input has no such ServiceAccount or workload; {hint}")
         if user.kind == ACCOUNT:
-            near = nearest_name(user.key, keys := {one.key: one.user for one in sorted(accounts)})
+            near = nearest_name(user.key, keys := {account.key: account.user for account in sorted(accounts)})
             self._unnamed(user, keys.get(near, ""))
         elif not text.startswith("system:"):
-            names = [*(one.name for one in (*bound, *accounts)), *(target.name for target in targets)]
+            names = [*(subject.name for subject in (*bound, *accounts)), *(target.name for target in targets)]
             self._unnamed(user, nearest_name(text, sorted(set(names))))
         return user
 
     def group(self, name: str) -> Subject:
-        """The group *name*, with a note where no binding names it."""
-        group, bound = Subject(GROUP, name), [one.name for one in self.permissions.subjects if one.kind == GROUP]
+        """Return the group *name*, adding a note if no binding names it."""
+        group, bound = (
+            Subject(GROUP, name),
+            [subject.name for subject in self.permissions.subjects if subject.kind == GROUP],
+        )
         if name not in bound:
             self._unnamed(group, nearest_name(name, bound))
         return group
 
     def _account(self, text: str, namespace: str, accounts: Sequence[Subject]) -> Subject | None:
-        """The account that *text* names, else that of the workload or pod which it names."""
+        """Return the ServiceAccount that *text* names, or that of the workload or pod it names; else None."""
         words = text.split("/")
         if len(words) > 1 and words[-2].lower() in _ACCOUNT_WORDS:
             del words[-2]
-        named = [one for one in accounts if words in ([one.name], [one.namespace, one.name])]
-        named = [one for one in named if one.namespace == namespace] or named
+        named = [account for account in accounts if words in ([account.name], [account.namespace, account.name])]
+        named = [account for account in named if account.namespace == namespace] or named
         if len(named) > 1:
-            ways = " or ".join(one.key for one in named[:6])
+            ways = " or ".join(account.key for account in named[:6])
             raise ScenarioError(Argument("as_user", text), f"{len(named)} ServiceAccounts have this name; write {ways}")
         running = [(target, account) for account, targets in self.workloads.items() for target in targets]
         running = [pair for pair in running if means(text, pair[0])] or self._pods(text)
         running = [pair for pair in running if pair[0].namespace == namespace] or running
         if named:
-            if others := [(target, one) for target, one in running if one != named[0]]:
+            if others := [(target, account) for target, account in running if account != named[0]]:
                 reason = f"read as ServiceAccount {named[0].key}; {others[0][0].written} uses {others[0][1].key}"
                 self._assume(text, reason)
             return named[0]
@@ -157,9 +170,9 @@ class Arguments:
         return running[0][1] if target else None
 
     def _pods(self, text: str) -> list[tuple[Target, Subject]]:
-        """The pods that *text* names, each with its account."""
+        """List the pods that *text* names, each with its ServiceAccount."""
         pods = (pod for pod in self.cluster.pods if text.endswith(pod.name))
-        named = ((Target(kind="Pod", name=p.name, namespace=p.template.namespace), p.template) for p in pods)
+        named = ((Target(kind="Pod", name=pod.name, namespace=pod.template.namespace), pod.template) for pod in pods)
         return [(target, account_of(template)) for target, template in named if means(text, target)]
 
     def _unnamed(self, subject: Subject, near: str) -> None:
@@ -171,7 +184,7 @@ class Arguments:
 
 
 def _verb(text: str, known: Collection[str], rules: Sequence[Rule]) -> str:
-    """The verb *text*, which Kubernetes has or one of *rules* names; raises ScenarioError."""
+    """Return *text* if it is a *known* verb or one of *rules* names it, and otherwise raise ScenarioError."""
     verbs = list(dict.fromkeys((*known, *(verb for rule in rules for verb in rule.verbs))))
     if text not in verbs:
         hint = f"ask for {_INSTEAD[text]}" if text in _INSTEAD else unknown_name(text.lower(), verbs)

@@ -1,4 +1,7 @@
-"""Whether a user or an account may make a request, who may, and all that one subject may."""
+"""``gxsim can-i``: whether a subject may make a request, who may make it, and everything that a subject may do.
+
+Only the RBAC authorizer is modelled. Other authorizers, the groups that a login adds, and admission are not.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -9,8 +12,7 @@ from gxsim.analysis.core.arguments import takes_case
 from gxsim.analysis.core.case import Input, case_of
 from gxsim.analysis.core.result import Answer
 from gxsim.analysis.rbac.accounts import workloads_by_account
-from gxsim.analysis.rbac.authorizer import Grant, Permissions, permissions_of
-from gxsim.analysis.rbac.nearest_grant import NAME, nearest_grants
+from gxsim.analysis.rbac.authorizer import NAME, Grant, Permissions, nearest_grants, permissions_of
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import items_of, nearest_name
@@ -63,13 +65,13 @@ NEAREST = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Access(Answer):
-    """The answer of ``can_i``.
+    """The result of ``can_i``.
 
-    ``allowed`` is True, False, or None where it is unknown or no subject and request were given. ``missing`` are the
-    kinds without which the answer is not whole. ``request`` is None for all that a subject may, ``subject`` None for
-    who may. ``namespace`` is the one that was asked about, empty for all; ``is_namespaced`` whether the resource is in
-    one. ``without_role`` are bindings of the subject whose role does not exist, ``counts`` the roles and bindings of
-    the input.
+    ``allowed`` is None if the answer is unknown, or if the query lacks a subject or a request. ``request`` is None when
+    listing a subject's permissions, and ``subject`` is None when listing who may make a request. ``missing`` are the
+    RBAC kinds that the snapshot lacks for a complete answer. ``namespace`` is empty for all namespaces.
+    ``without_role`` are the subject's bindings whose role does not exist. ``counts`` has the number of roles and of
+    bindings in the input.
     """
 
     grants: Table
@@ -88,11 +90,11 @@ class Access(Answer):
 
     @property
     def notes(self) -> tuple[Note, ...]:
-        """What to know of the input and of how the question was read."""
+        """The notes on the input and on how the arguments were interpreted."""
         return self.input_notes
 
     def __bool__(self) -> bool:
-        """Whether the request is allowed; without a subject or a request, whether there is any grant."""
+        """Return True if the request is allowed or, for a listing, if there is any grant."""
         return bool(self.allowed) if self.subject and self.request else bool(len(self.grants))
 
 
@@ -111,12 +113,48 @@ def can_i(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Access:
-    """Whether *as_user* may *verb* a *resource*; without a user who may, without a request all that the user may.
+    """Check whether RBAC allows a request, list who may make it, or list what a subject may do.
 
-    *resource* is written as for ``kubectl auth can-i``: ``deploy``, ``secrets/db``, ``/metrics``. *as_user* is a user,
-    an account (``sa/web``, ``shop/web``) or a workload, *as_groups* are groups beside those that it implies. The
-    request of a user is made in *namespace*, else in ``default``, or in *all_namespaces* at once; lists are of all
-    unless one is named. *paths* need no nodes; the last arguments are those of ``gxsim.load``. Raises ScenarioError.
+    Give a subject and a request for a yes or no, only a request for who may make it, or only a subject for all its
+    rules.
+
+    Parameters
+    ----------
+    paths : Case, str, Path or sequence of paths
+        A snapshot or manifests. Nodes are not required.
+    verb : str, optional
+        The verb, such as ``get`` or ``create``.
+    resource : str, optional
+        The resource, as for ``kubectl auth can-i``: for example ``deploy``, ``secrets/db`` or ``/metrics``.
+    as_user : str, optional
+        A user, a ServiceAccount (``sa/web`` or ``shop/web``), or a workload, which stands for its ServiceAccount.
+    as_groups : str or sequence of str, optional
+        Groups in addition to those that the user implies.
+    namespace : str, optional
+        The namespace of the request. A yes or no defaults to ``default``, and listings to all namespaces.
+    all_namespaces : bool, default False
+        Make the request in all namespaces at once.
+    subresource : str, optional
+        The subresource, such as ``exec``.
+    node_shapes, variables, strict : optional
+        As for ``load``.
+
+    Returns
+    -------
+    CanIResult
+        ``allowed`` (True, False, or None if unknown), and the tables ``grants`` and ``nearest``.
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid, or the verb, resource or ServiceAccount is unknown.
+
+    Examples
+    --------
+    >>> gxsim.can_i("shop.yaml", "get", "secrets", as_user="deploy/web", namespace="shop").allowed
+    False
+    >>> gxsim.can_i("shop.yaml", "get", "/version", as_user="deploy/web").allowed
+    True
     """
     groups = [str(name) for name in items_of(as_groups)]
     _check_arguments(verb, resource, has_subject=bool(as_user or groups), has_both=bool(namespace and all_namespaces))
@@ -135,15 +173,15 @@ def can_i(
     answer, grants, near = _answered(answer, permissions)
     rows = _Rows(workloads, case.file_names)
     notes = (*arguments.notes, *_on_namespace(case, namespace), *_on_input(answer, permissions))
-    own = [
-        [one for one in objects if one.source != BUILT_IN]
+    user_defined = [
+        [obj for obj in objects if obj.source != BUILT_IN]
         for objects in (permissions.roles.values(), permissions.bindings)
     ]
     return replace(
         answer,
         grants=GRANTS.table(map(rows.of, grants)),
         nearest=NEAREST.table({"differs": difference, **rows.of(grant)} for difference, grant in near),
-        counts=(len(own[0]), len(own[1])),
+        counts=(len(user_defined[0]), len(user_defined[1])),
         input_notes=(*notes, *permissions.notes_on([*grants, *(grant for _, grant in near)])),
     )
 
@@ -156,13 +194,13 @@ def _check_arguments(verb: str, resource: str, *, has_subject: bool, has_both: b
 
 
 def _groups(members: Sequence[Subject]) -> tuple[str, ...]:
-    """The groups of a user who is all of *members*."""
+    """Return the groups of a user who is all of *members*. An unauthenticated user is never also authenticated."""
     groups = dict.fromkeys(group for member in members for group in member.groups)
     return tuple(group for group in groups if group != AUTHENTICATED or UNAUTHENTICATED not in groups)
 
 
 def _answered(question: Access, permissions: Permissions) -> tuple[Access, list[Grant], list[tuple[str, Grant]]]:
-    """*question* with its verdict, the grants that answer it, and those that come near."""
+    """Return *question* with its verdict, the grants that answer it, and the near misses with how each differs."""
     subject, request, namespace = question.subject, question.request, question.namespace
     if subject and request:
         decision = permissions.decide(subject.user, question.groups, request)
@@ -183,22 +221,26 @@ def _answered(question: Access, permissions: Permissions) -> tuple[Access, list[
         return answer, grants, [(NAME, grant) for grant in named]
     assert subject is not None
     grants = [
-        one for one in permissions.grants(subject, question.groups) if anywhere or one.namespace in ("", namespace)
+        grant
+        for grant in permissions.grants(subject, question.groups)
+        if anywhere or grant.namespace in ("", namespace)
     ]
-    bound = (one for one, _ in permissions.bindings_of(subject.user, question.groups))
-    without_role = tuple(one for one in bound if one.role_key not in permissions.roles)
+    bound = (binding for binding, _ in permissions.bindings_of(subject.user, question.groups))
+    without_role = tuple(binding for binding in bound if binding.role_key not in permissions.roles)
     return replace(answer, without_role=without_role), sorted(grants, key=lambda grant: grant.is_built_in), []
 
 
 class _Rows:
-    """Makes the rows of grants; what many of them share is worked out once."""
+    """Builds table rows for grants, caching what many rows share."""
 
     def __init__(self, workloads: Mapping[Subject, Sequence[Target]], file_names: Mapping[str, str]) -> None:
         names = defaultdict[Subject, list[str]](list)
         for account, targets in workloads.items():
             for subject in (account, *(Subject(GROUP, group) for group in account.groups)):
                 names[subject] += [target.written for target in targets]
-        self._workloads = {subject: Joined(tuple(sorted(own))) for subject, own in names.items()}
+        self._workloads = {
+            subject: Joined(tuple(sorted(subject_workloads))) for subject, subject_workloads in names.items()
+        }
         self._file_names = file_names
         self._sources: dict[int, str] = {}
 
@@ -226,7 +268,7 @@ class _Rows:
 
 
 def _on_namespace(case: Case, namespace: str) -> Iterator[Note]:
-    """A note where the input has nothing in *namespace*, which may be misspelt."""
+    """Note a *namespace* that the input lacks, as it may be misspelt."""
     known = sorted({*case.cluster.namespaces, "default", "kube-system"})
     if namespace and namespace not in known:
         near = nearest_name(namespace, known)
@@ -235,7 +277,7 @@ def _on_namespace(case: Case, namespace: str) -> Iterator[Note]:
 
 
 def _on_input(answer: Access, permissions: Permissions) -> Iterator[Note]:
-    """The notes of the input that bear on permissions, and what else may decide the request."""
+    """Yield the input's notes that concern RBAC, and notes on what else could decide the request."""
     for note in answer.case.notes:
         if note.subject.partition(" ")[0] in (*RBAC_KINDS, ACCOUNT):
             yield replace(note, first=note.category in (LEFT_OUT, NO_EFFECT))

@@ -1,4 +1,7 @@
-"""Which pod may connect to which: the function behind ``gxsim reach``."""
+"""``gxsim reach``: which connections the network policies allow.
+
+Firewalls, loadBalancerSourceRanges and whether a process listens on the port are not modelled.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -38,7 +41,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS
 from gxsim.simulation.dependencies.graph import service_vertex
 
-MOST_CONNECTIONS = 500_000  # rows of the table; JSON of as many takes about 200 MB of memory
+MOST_CONNECTIONS = 500_000  # rows; this many take about 200 MB of memory as JSON
 CONNECTIONS = TableSchema(
     "connections",
     "Pairs that can connect; with both --from and --to, that pair even if denied",
@@ -85,7 +88,7 @@ RULINGS = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pairs:
-    """The open ports of all pairs of *sources* and *targets*, of those that were asked for."""
+    """The open ports, among those asked for, of every pair of *sources* and *targets*."""
 
     sources: Sequence[Party]
     targets: Sequence[Party]
@@ -93,16 +96,16 @@ class Pairs:
 
     @property
     def are_open(self) -> NDArray[np.bool_]:
-        """(sources, targets) whether a port may be open."""
+        """A (sources, targets) mask of the pairs that may have an open port."""
         return self.matrix.where(ALL_PORTS)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reach(Answer):
-    """The answer on one ``connection``, on ``expected`` ones, or on ``pairs`` with the ``isolation`` of workloads.
+    """The result of ``reach``: one ``connection``, the ``expected`` ones, or all ``pairs`` with their ``isolation``.
 
-    ``source`` and ``target`` are the parties that were named, ``asked`` the ports, ``policies`` the number of those in
-    force. Without ``is_known`` a snapshot lacks the policies.
+    ``source``, ``target`` and ``asked`` (the ports) repeat the query. ``policies`` counts the enforced policies.
+    ``is_known`` is False if a snapshot lacks the NetworkPolicies.
     """
 
     beginning: Beginning
@@ -119,46 +122,46 @@ class Reach(Answer):
 
     @property
     def allowed(self) -> bool | None:
-        """Whether the one connection is allowed for all pods; None where that is unknown, or none was asked for."""
+        """Whether the single connection is allowed for all pods; None if unknown or if the query has no single one."""
         if self.connection is None or self.connection.verdict == UNKNOWN:
             return None
         return self.connection.verdict == ALLOWED
 
     @property
     def fails(self) -> bool:
-        """Whether the one connection is not allowed, an expectation does not hold, or the answer is unknown."""
+        """Whether the single connection is not allowed, an expectation does not hold, or the answer is unknown."""
         if self.expected is not None:
             return any(verdict != HOLDS for verdict in self.expected.columns["verdict"])
         return not self.allowed if self.connection else not self.is_known
 
     def __bool__(self) -> bool:
-        """Whether the connection is allowed, or all expectations hold; of pairs, whether any may connect.
+        """Return True if the connection is allowed, all expectations hold, or any pair may connect.
 
-        What is unknown is False.
+        Unknown is False.
         """
         return not self.fails and (self.pairs is None or bool(self.pairs.are_open.any()))
 
     @property
     def has_too_many(self) -> bool:
-        """Whether more than MOST_CONNECTIONS pairs may connect."""
+        """Whether more than MAX_CONNECTIONS pairs may connect."""
         return self.pairs is not None and int(np.count_nonzero(self.pairs.are_open)) > MOST_CONNECTIONS
 
     @property
     def connections(self) -> Table:
-        """The pairs that may connect; raises ScenarioError where there are more than MOST_CONNECTIONS."""
+        """The pairs that may connect. Raises ScenarioError if there are more than MAX_CONNECTIONS."""
         if self.has_too_many:
             problem = f"more than {MOST_CONNECTIONS:,} pairs can connect; narrow the query with "
             raise ScenarioError(
                 "connections", problem, Argument("namespace", "NAME"), ", or ask for the table isolation"
             )
-        if one := self.connection:
-            ports = _cells(one.ports, one.asked) | {"verdict": one.verdict}
-            return CONNECTIONS.table([_named(one.source, one.target) | ports])
+        if connection := self.connection:
+            ports = _cells(connection.ports, connection.asked) | {"verdict": connection.verdict}
+            return CONNECTIONS.table([_named(connection.source, connection.target) | ports])
         return CONNECTIONS.table(_rows(self.pairs, self.asked) if self.pairs else ())
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        """All tables by name; ``connections`` is not among them where it ``has_too_many``."""
+        """The tables by name. ``connections`` is omitted if it would be too large."""
         if self.expected is not None:
             return by_name(self.expected)
         rulings = RULINGS.table(map(_ruling_row, self.connection.rulings)) if self.connection else None
@@ -180,12 +183,39 @@ def reach(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Reach:
-    """Whether the network policies of *paths* let *source* connect to *target*, and which of them decide.
+    """Check whether the network policies allow a connection, and find the rules that decide it.
 
-    Each is a workload, a Service, a pod, a node, an address, a CIDR or ``outside``; where one is left out, all
-    workloads take its place. *port* is such as 443 or ``53/UDP``; without it any port counts. Names are looked up in
-    *namespace* first, and pairs are those with a workload in it. *expect* is a file of connections that are to be
-    allowed or denied. *paths* need no nodes. The other arguments are those of ``gxsim.load``. Raises ScenarioError.
+    Parameters
+    ----------
+    paths : Case, str, Path or sequence of paths
+        A snapshot or manifests. Nodes are not required.
+    source, target : str, optional
+        A workload, a Service (``svc/cart``), a pod, a node, an address, a CIDR or ``outside``. If one is omitted, all
+        workloads take its place.
+    port : int or str, optional
+        The ports, such as ``443``, ``53/UDP`` or ``3001-3007,8080``. By default any open port counts.
+    namespace : str, optional
+        Look names up in this namespace first, and list only the pairs that have a workload in it.
+    expect : str or Path, optional
+        A file of lines such as ``shop/web -> shop/cart on 8080 allowed``, to check instead of a single query.
+    node_shapes, scheduler, variables, strict : optional
+        As for ``load``.
+
+    Returns
+    -------
+    ReachResult
+        ``allowed`` (True, False, or None if unknown) and the tables ``connections``, ``rulings``, ``isolation`` or
+        ``expected_connections``, depending on the query.
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid, or a name or port is unknown.
+
+    Examples
+    --------
+    >>> gxsim.reach("shop.yaml", "web", "svc/cart", 8080).allowed
+    True
     """
     asked = _asked(port)
     if expect is not None and (source or target or asked or namespace):
@@ -195,25 +225,32 @@ def reach(
         hint = unknown_name(namespace, sorted(case.cluster.namespaces))
         raise ScenarioError(Argument("namespace", namespace), f"the input has no such namespace; {hint}")
     placed = place_case(case)
-    parties, written = Parties(placed.state), Written(case)
+    parties, locations = Parties(placed.state), Written(case)
     connections = Connections(parties)
     answer = Reach(beginning=placed.beginning, policies=len(parties.policies.in_force), namespace=namespace)
     if expect is not None:
         return _with_notes(
-            replace(answer, expected=expected_connections(connections, written, Path(expect))), connections
+            replace(answer, expected=expected_connections(connections, locations, Path(expect))), connections
         )
-    one = parties.named(source, Argument("source", source), namespace) if source else None
-    other = parties.named(target, Argument("target", target), namespace) if target else None
-    if other:
-        other = _by_port(parties, other, asked) if target in (other.key, other.vertex.name) else other
-        asked = in_terms_of(other, asked, written, Argument("port", str(port)))
-    concerned = (one, other) if one and other else (*parties.workloads.values(),)
-    is_known = not lacks_policies(placed.state.cluster, concerned)
-    answer = replace(answer, source=one, target=other, asked=asked, is_known=is_known)
-    if one and other and not is_known:
-        answer = replace(answer, connection=unknown_connection(one, other, asked))
-    elif one and other:
-        answer = replace(answer, connection=connection_of(connections, written, source=one, target=other, asked=asked))
+    source_party = parties.named(source, Argument("source", source), namespace) if source else None
+    target_party = parties.named(target, Argument("target", target), namespace) if target else None
+    if target_party:
+        target_party = (
+            _by_port(parties, target_party, asked)
+            if target in (target_party.key, target_party.vertex.name)
+            else target_party
+        )
+        asked = in_terms_of(target_party, asked, locations, Argument("port", str(port)))
+    involved = (source_party, target_party) if source_party and target_party else (*parties.workloads.values(),)
+    is_known = not lacks_policies(placed.state.cluster, involved)
+    answer = replace(answer, source=source_party, target=target_party, asked=asked, is_known=is_known)
+    if source_party and target_party and not is_known:
+        answer = replace(answer, connection=unknown_connection(source_party, target_party, asked))
+    elif source_party and target_party:
+        answer = replace(
+            answer,
+            connection=connection_of(connections, locations, source=source_party, target=target_party, asked=asked),
+        )
     elif is_known:
         answer = _with_pairs(answer, connections)
     return _with_notes(answer, connections)
@@ -227,29 +264,29 @@ def _asked(port: int | str | None) -> PortSet | None:
 
 
 def _by_port(parties: Parties, workload: Party, asked: PortSet | None) -> Party:
-    """The Service of the same name as *workload* where only that has the ports *asked*, else *workload*."""
+    """Return the Service named like *workload* if only that has the ports *asked*, and otherwise *workload*."""
     service = parties.services.get(service_vertex(workload.vertex.key))
     if asked is None or service is None or not is_proxied(service) or workload not in parties.backends(service.vertex):
         return workload
     ports = service_ports(service, None)
-    of_service = PortSet.union(PortSet.of(port.protocol, port.port) for port in ports)
+    service_port_set = PortSet.union(PortSet.of(port.protocol, port.port) for port in ports)
     numbers = ((port.protocol, port_at(end, port)) for port in ports for end in workload.ends)
-    of_pods = PortSet.union(PortSet.of(protocol, number) for protocol, number in numbers if number)
-    return service if asked <= of_service - of_pods else workload
+    pod_port_set = PortSet.union(PortSet.of(protocol, number) for protocol, number in numbers if number)
+    return service if asked <= service_port_set - pod_port_set else workload
 
 
 def _with_pairs(answer: Reach, connections: Connections) -> Reach:
-    """*answer* with its row, its column, or all pairs."""
+    """Add the connection matrix to *answer*: one row if it has a source, one column if a target, else all pairs."""
     workloads, source, target = list(connections.parties.workloads.values()), answer.source, answer.target
-    own = [one for one in workloads if answer.namespace in ("", one.vertex.namespace)]
-    everything = [*(own if source or target else workloads), OUTSIDE]
+    in_namespace = [party for party in workloads if answer.namespace in ("", party.vertex.namespace)]
+    everything = [*(in_namespace if source or target else workloads), OUTSIDE]
     sources, targets = [source] if source else everything, [target] if target else everything
     codes, ports = connections.matrix(sources, targets)
     asked = answer.asked or ALL_PORTS
-    ports = [*(OpenPorts(one.certain & asked, one.possible & asked) for one in ports), CLOSED]
-    codes[np.ix_([one.is_outside for one in sources], [one.is_outside for one in targets])] = len(ports) - 1
+    ports = [*(OpenPorts(open_ports.certain & asked, open_ports.possible & asked) for open_ports in ports), CLOSED]
+    codes[np.ix_([party.is_outside for party in sources], [party.is_outside for party in targets])] = len(ports) - 1
     if answer.namespace and not (source or target):
-        is_other = [one.vertex.namespace != answer.namespace for one in everything]
+        is_other = [party.vertex.namespace != answer.namespace for party in everything]
         codes[np.ix_(is_other, is_other)] = len(ports) - 1
     pairs = Pairs(sources=sources, targets=targets, matrix=Matrix(codes, ports))
     isolation = None if source or target else ISOLATION.table(_isolation(connections, pairs, answer.namespace))
@@ -257,8 +294,9 @@ def _with_pairs(answer: Reach, connections: Connections) -> Reach:
 
 
 def _isolation(connections: Connections, pairs: Pairs, namespace: str) -> Iterator[dict[str, Any]]:
+    """Yield the rows of the table ``isolation``. The last source and target in *pairs* is ``outside``."""
     workloads, are_open = pairs.sources[:-1], pairs.are_open[:-1, :-1]
-    sources, targets, refused = are_open.sum(axis=0), are_open.sum(axis=1), connections.refused_by_dns(workloads)
+    sources, targets, dns_denied = are_open.sum(axis=0), are_open.sum(axis=1), connections.refused_by_dns(workloads)
     for row, party in enumerate(workloads):
         if namespace in ("", party.vertex.namespace):
             yield {
@@ -268,12 +306,12 @@ def _isolation(connections: Connections, pairs: Pairs, namespace: str) -> Iterat
                 "egress_isolated": connections.is_isolated(party, EGRESS),
                 "sources": int(sources[row]),
                 "targets": int(targets[row]),
-                "without_dns": bool(refused[row]),
+                "without_dns": bool(dns_denied[row]),
             }
 
 
 def _with_notes(answer: Reach, connections: Connections) -> Reach:
-    """*answer* with the notes on the policies; where pods run or wait says nothing of what they may connect to."""
+    """Add the notes on policies to *answer*, and drop those on pod health, which does not affect connectivity."""
     cluster = connections.parties.state.cluster
     beginning = replace(answer.beginning, refused=REFUSED_PODS.table(()), unready_services=())
     notes = [*connections.policies.notes]
@@ -293,14 +331,14 @@ def _named(source: Party, target: Party) -> dict[str, str]:
 
 
 def _cells(ports: OpenPorts, asked: PortSet | None) -> dict[str, str]:
-    certain, maybe = (one & (asked or ALL_PORTS) for one in (ports.certain, ports.possible - ports.certain))
+    certain, maybe = (port_set & (asked or ALL_PORTS) for port_set in (ports.certain, ports.possible - ports.certain))
     texts = {"ports": str(certain) if certain else "", "maybe_ports": str(maybe) if maybe else ""}
     return {"verdict": verdict_on(ports, asked), **texts}
 
 
 def _rows(pairs: Pairs, asked: PortSet | None) -> Iterator[dict[str, str]]:
     cells = [_cells(ports, asked) for ports in pairs.matrix.ports]
-    targets = [{"to": one.key, "to_kind": one.vertex.kind} for one in pairs.targets]
+    targets = [{"to": target.key, "to_kind": target.vertex.kind} for target in pairs.targets]
     for source, codes, are_open in zip(pairs.sources, pairs.matrix.codes, pairs.are_open, strict=True):
         named = {"from": source.key, "from_kind": source.vertex.kind}
         for column in np.flatnonzero(are_open).tolist():

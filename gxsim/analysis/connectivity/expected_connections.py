@@ -1,4 +1,4 @@
-"""A file of connections that are to be allowed or denied, one on each line, held against the network policies."""
+"""Check a file of expected connections, one per line, against the network policies."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -49,12 +49,12 @@ _LINE = re.compile(rf"({_NAMES})\s+(<?->)\s+({_NAMES})(?:\s+on\s+(.+?))?\s+({ALL
 _EXAMPLES = "'shop/web -> shop/cart on 8080 allowed' or 'shop/* <-> test/* denied'"
 
 
-def expected_connections(connections: Connections, written: Written, file: Path) -> Table:
-    """The verdict on each line of *file*; raises ScenarioError with the line."""
+def expected_connections(connections: Connections, locations: Written, file: Path) -> Table:
+    """Evaluate each line of *file*. Raises ScenarioError, with the line number, for invalid lines."""
     lines = ((number, *line.partition("#")[::2]) for number, line in enumerate(text_of(file).splitlines(), 1))
     rows = [
         {"line": number, "expectation": " ".join(text.split()), "comment": comment.strip()}
-        | _verdict(connections, written, text.strip(), f"{file}:{number}")
+        | _verdict(connections, locations, text.strip(), f"{file}:{number}")
         for number, text, comment in lines
         if text.strip()
     ]
@@ -63,7 +63,8 @@ def expected_connections(connections: Connections, written: Written, file: Path)
     return EXPECTED_CONNECTIONS.table(rows)
 
 
-def _verdict(connections: Connections, written: Written, text: str, where: str) -> dict[str, Any]:
+def _verdict(connections: Connections, locations: Written, text: str, where: str) -> dict[str, Any]:
+    """Parse and evaluate one line, and return its result cells. *where* is its location, for errors."""
     if not (match := _LINE.fullmatch(text)):
         raise ScenarioError(where, f"expected a line such as {_EXAMPLES}, got {text!r:.80}")
     try:
@@ -72,9 +73,9 @@ def _verdict(connections: Connections, written: Written, text: str, where: str) 
         raise ScenarioError(where, str(error)) from None
     parties, patterns = connections.parties, [[name.strip() for name in match[side].split(",")] for side in (1, 3)]
     lacking = [*dict.fromkeys(filter(None, map(parties.lacking_namespace, chain(*patterns))))]
-    left, right = (parties_matching(parties, own, where) for own in patterns)
+    left, right = (parties_matching(parties, side_patterns, where) for side_patterns in patterns)
     directions = [(left, right), (right, left)] if match[2] == "<->" and left != right else [(left, right)]
-    row = _judged(connections, written, directions, expected=match[5], asked=asked, where=where)
+    row = _judged(connections, locations, directions, expected=match[5], asked=asked, where=where)
     if lacking and row["verdict"] == HOLDS:
         row |= {"verdict": UNKNOWN, "why": f"the input has no workload in {listed(lacking, len(lacking))}"}
     return row | {"lacking": Joined(tuple(lacking))}
@@ -82,41 +83,48 @@ def _verdict(connections: Connections, written: Written, text: str, where: str) 
 
 def _judged(
     connections: Connections,
-    written: Written,
+    locations: Written,
     directions: Sequence[tuple[Sequence[Party], Sequence[Party]]],
     *,
     expected: str,
     asked: PortSet | None,
     where: str,
 ) -> dict[str, Any]:
-    """Whether all pairs of the sources and targets of *directions* have the *expected* verdict."""
+    """Check that every pair in *directions*, a list of (sources, targets), has the *expected* verdict."""
     pairs = sum(len(sources) * len(targets) for sources, targets in directions)
     if pairs and lacks_policies(connections.parties.state.cluster, [*chain(*directions[0])]):
         return {"verdict": UNKNOWN, "pairs": pairs, "failing": pairs, "why": NOT_IN_SNAPSHOT}
     groups = (
-        one for sides in directions for one in pairs_by_verdict(connections, written, sides, asked=asked, where=where)
+        group
+        for sides in directions
+        for group in pairs_by_verdict(connections, locations, sides, asked=asked, where=where)
     )
-    wrong = sorted((one for one in groups if one.verdict != expected), key=lambda one: one.verdict == UNKNOWN)
+    wrong = sorted((group for group in groups if group.verdict != expected), key=lambda group: group.verdict == UNKNOWN)
     if not wrong:
         return {"verdict": HOLDS, "pairs": pairs, "failing": 0, "why": ""}
     _, source, target, ports, _ = wrong[0]
-    first = connection_of(connections, written, source=source, target=target, asked=ports)
+    first = connection_of(connections, locations, source=source, target=target, asked=ports)
     return {
         "verdict": UNKNOWN if first.verdict == UNKNOWN else FAILS,
         "pairs": pairs,
-        "failing": sum(one.pairs for one in wrong),
+        "failing": sum(group.pairs for group in wrong),
         "why": f"{source.key} → {target.key} is {first.verdict}: {first.why}",
     }
 
 
 def parties_matching(parties: Parties, patterns: Sequence[str], where: str) -> list[Party]:
-    """What *patterns* match, but for those of namespaces that the input lacks."""
-    found = (party for one in patterns if not parties.lacking_namespace(one) for party in parties.matching(one, where))
-    return list({party.vertex: party for party in found}.values())
+    """List the distinct parties that *patterns* match, skipping patterns for namespaces that the input lacks."""
+    matches = (
+        party
+        for pattern in patterns
+        if not parties.lacking_namespace(pattern)
+        for party in parties.matching(pattern, where)
+    )
+    return list({party.vertex: party for party in matches}.values())
 
 
 class AlikePairs(NamedTuple):
-    """So many *pairs* have one *verdict*; *source*, *target* and the ports *asked* are those of the first."""
+    """A number of *pairs* that share a *verdict*. *source*, *target* and the ports *asked* are those of the first."""
 
     verdict: str
     source: Party
@@ -127,21 +135,27 @@ class AlikePairs(NamedTuple):
 
 def pairs_by_verdict(
     connections: Connections,
-    written: Written,
+    locations: Written,
     sides: tuple[Sequence[Party], Sequence[Party]],
     *,
     asked: PortSet | None,
     where: str,
 ) -> Iterator[AlikePairs]:
-    """All pairs of the two *sides*: those of pods at once, and one by one what goes through a Service."""
+    """Evaluate all pairs of *sides* (sources, targets), grouped by verdict.
+
+    Pod-to-pod pairs are evaluated as one matrix. Pairs that involve a Service or an external host are evaluated singly.
+    """
     sources, targets = sides
-    inside, direct = [one for one in sources if not one.is_outside], [one for one in targets if not is_proxied(one)]
+    inside, direct = (
+        [party for party in sources if not party.is_outside],
+        [party for party in targets if not is_proxied(party)],
+    )
     if inside and direct:
         codes, ports = matrix_of(connections.policies, inside, direct)
         for code, first, count in zip(*np.unique(codes, return_index=True, return_counts=True), strict=True):
             row, column = divmod(int(first), len(direct))
             yield AlikePairs(verdict_on(ports[code], asked), inside[row], direct[column], asked, int(count))
-    from_outside = product((one for one in sources if one.is_outside), direct)
+    from_outside = product((party for party in sources if party.is_outside), direct)
     for source, target in (*from_outside, *product(sources, filter(is_proxied, targets))):
-        own = in_terms_of(target, asked, written, where)
-        yield AlikePairs(verdict_on(connections.between(source, target), own), source, target, own, 1)
+        target_ports = in_terms_of(target, asked, locations, where)
+        yield AlikePairs(verdict_on(connections.between(source, target), target_ports), source, target, target_ports, 1)

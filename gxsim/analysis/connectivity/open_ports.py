@@ -1,4 +1,4 @@
-"""The ports that are open between parties: of one pair, also through a Service, and of all pairs at once."""
+"""Compute the open ports between network peers: for one pair, through a Service, or for all pairs at once."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -26,80 +26,84 @@ Codes = NDArray[np.int32]
 
 
 class Matrix(NamedTuple):
-    """``codes`` (sources, targets) has for each pair the place of its open ports in ``ports``."""
+    """The open ports of many pairs. ``codes`` has shape (sources, targets), and holds indices into ``ports``."""
 
     codes: Codes
     ports: list[OpenPorts]
 
     def where(self, asked: PortSet, *, certain: bool = False) -> NDArray[np.bool_]:
-        """(sources, targets) whether one of the ports *asked* may be open, or is so for *certain*."""
-        return np.array([bool(asked & (one.certain if certain else one.possible)) for one in self.ports], bool)[
-            self.codes
-        ]
+        """Return a (sources, targets) mask of the pairs for which any port *asked* may be open, or is for *certain*."""
+        is_open = [bool(asked & (ports.certain if certain else ports.possible)) for ports in self.ports]
+        return np.array(is_open, bool)[self.codes]
 
 
 def of_all(answers: Iterable[OpenPorts]) -> OpenPorts:
-    """What is open for certain in each of *answers*, and what may be in any."""
-    return reduce(lambda one, other: OpenPorts(one.certain & other.certain, one.possible | other.possible), answers)
+    """Combine results for several pods: a port is certain if it is in all of them, and possible if it is in any."""
+    return reduce(lambda left, right: OpenPorts(left.certain & right.certain, left.possible | right.possible), answers)
 
 
 def _of_any(answers: Iterable[OpenPorts]) -> OpenPorts:
-    own = list(answers)
-    return OpenPorts(PortSet.union(one.certain for one in own), PortSet.union(one.possible for one in own))
+    """Combine results for alternative routes: a port is open if it is in any of them."""
+    routes = list(answers)
+    return OpenPorts(
+        PortSet.union(route.certain for route in routes), PortSet.union(route.possible for route in routes)
+    )
 
 
 def matrix_of(policies: Policies, sources: Sequence[Party], targets: Sequence[Party]) -> Matrix:
-    """The ports of the pods of *targets* that are open to *sources*; for certain only where they are for all pods."""
-    codes, ports = policies.port_matrix(*([end for one in side for end in one.ends] for side in (sources, targets)))
-    numbers = {one: number for number, one in enumerate(ports)}
+    """Compute the pod ports of *targets* that are open to *sources*. A port is certain only if it is for all pods."""
+    codes, ports = policies.port_matrix(*([end for party in side for end in party.ends] for side in (sources, targets)))
+    numbers = {open_ports: number for number, open_ports in enumerate(ports)}
     codes = _one_row_each(_one_row_each(codes, sources, numbers).T, targets, numbers).T
     return Matrix(codes, list(numbers))
 
 
 def _one_row_each(codes: Codes, parties: Sequence[Party], numbers: dict[OpenPorts, int]) -> Codes:
-    """*codes* with the rows of each party's ends joined; adds to *numbers*."""
+    """Merge the rows of *codes* for the ends of each party into one. New combinations are added to *numbers*."""
     if len(codes) == len(parties):
         return codes
     counts = np.array([len(party.ends) for party in parties])
     firsts, ports = np.cumsum(counts) - counts, list(numbers)
     joined = codes[firsts]
     for row in np.flatnonzero(counts > 1).tolist():
-        own = codes[firsts[row] : firsts[row] + counts[row]]
-        differing = np.flatnonzero((own != own[0]).any(axis=0))
-        distinct, places = np.unique(own[:, differing], axis=1, return_inverse=True)
+        party_rows = codes[firsts[row] : firsts[row] + counts[row]]
+        differing = np.flatnonzero((party_rows != party_rows[0]).any(axis=0))
+        distinct, inverse = np.unique(party_rows[:, differing], axis=1, return_inverse=True)
         answers = [of_all(ports[code] for code in set(column)) for column in distinct.T.tolist()]
-        joined[row, differing] = np.array([numbers.setdefault(one, len(numbers)) for one in answers])[places.ravel()]
+        joined[row, differing] = np.array([numbers.setdefault(answer, len(numbers)) for answer in answers])[
+            inverse.ravel()
+        ]
     return joined
 
 
 def alike_pairs(codes: NDArray[np.integer]) -> Iterator[tuple[list[int], list[int], int]]:
-    """Rows, columns and code of blocks that together are all of *codes* that is not negative; as few as is cheap."""
-    alike = defaultdict[bytes, list[int]](list)
+    """Cover the non-negative cells of *codes* with few blocks, and yield the (rows, columns, code) of each."""
+    equal_rows = defaultdict[bytes, list[int]](list)
     for row in np.flatnonzero((codes >= 0).any(axis=1)).tolist():
-        alike[codes[row].tobytes()].append(row)
+        equal_rows[codes[row].tobytes()].append(row)
     blocks = defaultdict[tuple[bytes, int], list[int]](list)
-    for rows in alike.values():
-        own = codes[rows[0]]
-        for code in np.unique(own[own >= 0]).tolist():
-            blocks[np.flatnonzero(own == code).tobytes(), code] += rows
+    for rows in equal_rows.values():
+        row_codes = codes[rows[0]]
+        for code in np.unique(row_codes[row_codes >= 0]).tolist():
+            blocks[np.flatnonzero(row_codes == code).tobytes(), code] += rows
     for (columns, code), rows in blocks.items():
         yield sorted(rows), np.frombuffer(columns, np.intp).tolist(), code
 
 
 def port_at(end: End, port: ServicePort) -> int | None:
-    """Where *port* of a Service arrives at *end*; None where that has no port of the name."""
+    """Return the pod port at *end* that a Service *port* leads to; None if it lacks the named targetPort."""
     if isinstance(port.target_port, int):
         return port.target_port
     return next((number for *name, number in end.named_ports if name == [port.target_port, port.protocol]), None)
 
 
 def is_proxied(party: Party) -> bool:
-    """Whether *party* is a Service whose ports lead to other ports of its pods."""
+    """Return True if *party* is a Service that maps its ports to targetPorts: it has ports and is not headless."""
     return bool(party.service and party.service.ports and not party.service.headless)
 
 
 class Entrance(NamedTuple):
-    """A *port* of a *service* of type NodePort or LoadBalancer, and the *nodes* whose addresses its pods admit."""
+    """A *port* of a NodePort or LoadBalancer *service*, and the *nodes* whose addresses its pods admit."""
 
     service: Service
     port: ServicePort
@@ -107,90 +111,96 @@ class Entrance(NamedTuple):
 
 
 class Connections:
-    """The connections between the *parties* of one cluster."""
+    """Evaluates connections between the *parties* of one cluster."""
 
     def __init__(self, parties: Parties):
         self.parties, self.policies = parties, parties.policies
 
     def between(self, source: Party, target: Party) -> OpenPorts:
-        """The ports of *target* that are open to *source*: those of a Service, or else of pods.
+        """Return the ports of *target* that are open to *source*: Service ports for a Service, otherwise pod ports.
 
-        A host outside also gets in through the nodes, where a Service leads from these to *target*.
+        An external host can also enter through the nodes, if a Service exposes *target* there.
         """
         if target.service and is_proxied(target):
             return _of_any(self._at_service_port(source, target, port) for port in target.service.ports)
         direct = self._between_ends(source.ends, target.ends)
         entrances = self.entrances(target) if source.is_outside else []
-        numbers = ((port_at(end, one.port), one.port.protocol) for one in entrances for end in target.ends)
+        numbers = (
+            (port_at(end, entrance.port), entrance.port.protocol) for entrance in entrances for end in target.ends
+        )
         through = PortSet.union(PortSet.of(protocol, number) for number, protocol in numbers if number)
         return _of_any([direct, OpenPorts(through, through)])
 
     def matrix(self, sources: Sequence[Party], targets: Sequence[Party]) -> Matrix:
-        """As ``matrix_of``, and through Services: to one that is a target, and from outside."""
+        """Compute the open ports of all pairs like ``pod_port_matrix``, also through Services and exposed ports."""
         codes, ports = matrix_of(self.policies, sources, targets)
-        numbers = {one: number for number, one in enumerate(ports)}
-        rows = [row for row, one in enumerate(sources) if one.is_outside]
-        columns = [column for column, one in enumerate(targets) if is_proxied(one)]
-        exposed = [column for column, one in enumerate(targets) if rows and self.entrances(one)]
+        numbers = {open_ports: number for number, open_ports in enumerate(ports)}
+        rows = [row for row, source in enumerate(sources) if source.is_outside]
+        columns = [column for column, target in enumerate(targets) if is_proxied(target)]
+        exposed = [column for column, target in enumerate(targets) if rows and self.entrances(target)]
         for row, column in (*product(rows, exposed), *product(range(len(sources)), columns)):
             codes[row, column] = numbers.setdefault(self.between(sources[row], targets[column]), len(numbers))
         return Matrix(codes, list(numbers))
 
     def entrances(self, target: Party) -> list[Entrance]:
-        """The ports of Services by which hosts outside get to *target* with the address of a node that it admits.
+        """List the Service ports through which external hosts reach *target* with a node address that it admits.
 
-        kube-proxy gives such a connection the address of the node, unless externalTrafficPolicy is Local
+        kube-proxy replaces the source address with the node's, unless externalTrafficPolicy is Local
         (kubernetes.io/docs/tutorials/services/source-ip).
         """
         services = [target.service] if target.service else self._exposing.get(target.vertex, [])
-        found = (
+        candidates = (
             Entrance(service, port, tuple(node for node in self._nodes if self._arrives(node, target, port)[0]))
             for service in filter(self.hides_clients, services)
             for port in service.ports
         )
-        return [entrance for entrance in found if entrance.nodes]
+        return [entrance for entrance in candidates if entrance.nodes]
 
     def hides_clients(self, service: Service) -> bool:
-        """Whether pods see connections from outside to *service* come from a node, and the input has its address."""
+        """Return True if external connections to *service* arrive with a node's address, and the input has those."""
         return service.type in EXPOSED and service.external_traffic_policy != "Local" and bool(self._nodes)
 
     @cached_property
     def dns(self) -> Party:
-        """The Service of the cluster's DNS; the usual one where the input has none with pods."""
+        """The cluster DNS Service, or the usual kube-dns if the input has none with pods."""
         known = (self.parties.services.get(service_vertex(key)) for key in DNS_SERVICES)
         usual = Service(namespace="kube-system", name="kube-dns", ports=(DNS_PORT,))
-        return next((one for one in known if one and one.ends), Party(service_vertex(usual.key), (USUAL_DNS,), usual))
+        return next(
+            (service for service in known if service and service.ends),
+            Party(service_vertex(usual.key), (USUAL_DNS,), usual),
+        )
 
     @property
     def is_dns_assumed(self) -> bool:
-        """Whether the input lacks the pods of DNS."""
+        """Whether the input lacks the DNS pods."""
         return self.dns.ends[0] is USUAL_DNS
 
     def refused_by_dns(self, sources: Sequence[Party]) -> NDArray[np.bool_]:
-        """(sources,) whether it asks the cluster's DNS, and none of its lookups arrives; these go by UDP."""
-        ports = (one for one in self.dns.service.ports if one.protocol == "UDP") if self.dns.service else ()
-        number = next((port_at(self.dns.ends[0], one) for one in ports if one.port == DNS_PORT.port), None)
+        """Return a mask of the *sources* that use the cluster DNS and whose UDP lookups are all denied."""
+        ports = (port for port in self.dns.service.ports if port.protocol == "UDP") if self.dns.service else ()
+        number = next((port_at(self.dns.ends[0], port) for port in ports if port.port == DNS_PORT.port), None)
         arrives = matrix_of(self.policies, sources, [self.dns]).where(PortSet.of("UDP", number or DNS_PORT.port))[:, 0]
         return ~arrives & np.array([self.parties.asks_dns(source) for source in sources], bool)
 
     def is_isolated(self, party: Party, side: str) -> bool:
-        """Whether a policy restricts this *side* of all pods of *party*."""
+        """Return True if a policy restricts the ingress or egress (*side*) of every pod of *party*."""
         return all(self._is_isolated(end, side) for end in party.ends)
 
     def _is_isolated(self, end: End, side: str) -> bool:
-        """One NetworkPolicy that admits all undoes the others, and those of the Baseline tier."""
+        """Return True if *end* is restricted. An allow-all NetworkPolicy overrides the others and the Baseline tier."""
         policies = self.policies.selecting(end, side)
-        is_undone = any(one.tier == NAMESPACED and not one.restricts(side) for one in policies)
-        return any(one.restricts(side) and (one.tier == ADMIN or not is_undone) for one in policies)
+        has_allow_all = any(policy.tier == NAMESPACED and not policy.restricts(side) for policy in policies)
+        return any(policy.restricts(side) and (policy.tier == ADMIN or not has_allow_all) for policy in policies)
 
     @cached_property
     def _nodes(self) -> list[Party]:
-        """Each node with an address, as the pods of other nodes see it."""
+        """The nodes that have an address, as the pods of other nodes see them."""
         addresses = ((node, next(filter(is_address, node.addresses), "")) for node in self.parties.state.nodes)
         return [Party(Vertex(NODE, "", node.name), (outside(address),)) for node, address in addresses if address]
 
     @cached_property
     def _exposing(self) -> dict[Vertex, list[Service]]:
+        """The masquerading Services that select each workload."""
         services = defaultdict(list)
         for service in filter(self.hides_clients, self.parties.state.cluster.services):
             for workload in self.parties.backends(service_vertex(service.key)):
@@ -201,7 +211,7 @@ class Connections:
         return of_all(self.policies.open_ports(*pair) for pair in product(sources, targets))
 
     def _arrives(self, source: Party, target: Party, port: ServicePort) -> tuple[bool, bool]:
-        """Whether a connection to *port* of a Service is admitted by the pods of *target* for certain, and may be."""
+        """Return (certainly, possibly) for whether the pods of *target* admit a connection to the Service *port*."""
         numbers = [(end, number) for end in target.ends if (number := port_at(end, port))]
         answers = [(self._between_ends(source.ends, [end]), number) for end, number in numbers]
         is_certain = bool(answers) and all(ports.certain.has(number, port.protocol) for ports, number in answers)
@@ -211,5 +221,5 @@ class Connections:
         is_certain, is_possible = self._arrives(source, target, port)
         if source.is_outside and target.service and self.hides_clients(target.service):
             is_certain = any(self._arrives(node, target, port)[0] for node in self._nodes)
-        own = PortSet.of(port.protocol, port.port)
-        return OpenPorts(own if is_certain else NO_PORTS, own if is_certain or is_possible else NO_PORTS)
+        port_set = PortSet.of(port.protocol, port.port)
+        return OpenPorts(port_set if is_certain else NO_PORTS, port_set if is_certain or is_possible else NO_PORTS)

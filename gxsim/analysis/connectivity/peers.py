@@ -1,4 +1,4 @@
-"""What connects and is connected to, by the names that users write: workloads, Services, pods, nodes and addresses."""
+"""Resolve the ends of connections by name: workloads, Services, pods, nodes and addresses."""
 
 import ipaddress
 from collections import Counter, defaultdict
@@ -22,12 +22,15 @@ from gxsim.simulation.dependencies.build import asks_cluster_dns
 from gxsim.simulation.dependencies.graph import NODE, SERVICE, Vertex, service_vertex
 from gxsim.simulation.dependencies.workloads import POD, by_owner, workload_of_pod, workloads_of
 
-ADDRESS = "Address"  # kind of a host outside the cluster
+ADDRESS = "Address"  # the kind of a host outside the cluster
 
 
 @dataclass(frozen=True, slots=True)
 class Party:
-    """An object with the *ends* of its pods, one for all that no policy tells apart; *service* is set for a Service."""
+    """A source or target of connections. *service* is set if it is a Service.
+
+    *ends* has one representative for each class of its pods that the policies can tell apart.
+    """
 
     vertex: Vertex
     ends: tuple[End, ...]
@@ -35,7 +38,7 @@ class Party:
 
     @property
     def key(self) -> str:
-        """``shop/web``, ``shop/svc/cart``, ``node/worker-2`` or an address."""
+        """The display name, such as ``shop/web``, ``shop/svc/cart``, ``node/worker-2`` or an address."""
         kind, namespace, name = self.vertex
         return Target(kind=kind, name=name, namespace=namespace).written if kind in (SERVICE, NODE) else self.vertex.key
 
@@ -45,7 +48,7 @@ class Party:
 
 
 def party_outside(address: str = "") -> Party:
-    """A host outside the cluster: any, or one with this *address* or of this CIDR."""
+    """Return an external host with this *address* or in this CIDR; by default, any external host."""
     return Party(Vertex(ADDRESS, "", address or "outside"), (outside(address),))
 
 
@@ -53,9 +56,10 @@ OUTSIDE = party_outside()
 
 
 class Parties:
-    """The parties of *state*. The node of a pod counts if a snapshot says it; else it may get any that it selects.
+    """The workloads, Services, pods and nodes of *state* as network peers.
 
-    *chosen* are the keys of pods that gxsim placed before a change, and that *state* has taken over as a snapshot's.
+    A pod's node counts only if a snapshot shows it; otherwise the pod may be on any eligible node. *chosen* are the
+    keys of pods that gxsim placed before a change, and that *state* now presents as if they came from a snapshot.
     """
 
     def __init__(self, state: ClusterState, chosen: Container[str] = ()):
@@ -65,88 +69,92 @@ class Parties:
 
     @cached_property
     def workloads(self) -> dict[Vertex, Party]:
-        """Each workload, by namespace and name, with the ends of its pods or else of its template."""
-        of_pods, owners = defaultdict[Vertex, list[End]](list), by_owner(self._workloads.owners)
+        """The workloads, sorted by namespace and name, with the ends of their pods or else of their template."""
+        pod_ends, owners = defaultdict[Vertex, list[End]](list), by_owner(self._workloads.owners)
         for pod in np.flatnonzero(self.state.pod_active).tolist():
-            of_pods[workload_of_pod(self.state, pod, owners)].append(self._end_in_workload(pod))
+            pod_ends[workload_of_pod(self.state, pod, owners)].append(self._end_in_workload(pod))
         templates = self._workloads.templates
-        present = (one for one in templates if one in of_pods or self._exists(one))
+        present = (vertex for vertex in templates if vertex in pod_ends or self._exists(vertex))
         return {
-            vertex: Party(vertex, self._distinct(of_pods.get(vertex) or [self._unplaced(templates[vertex][0])]))
-            for vertex in sorted(present, key=lambda one: (one.namespace, one.name, one.kind))
+            vertex: Party(vertex, self._distinct(pod_ends.get(vertex) or [self._unplaced(templates[vertex][0])]))
+            for vertex in sorted(present, key=lambda vertex: (vertex.namespace, vertex.name, vertex.kind))
         }
 
     @cached_property
     def services(self) -> dict[Vertex, Party]:
-        """Each Service with the ends behind it: those of its pods and of its other addresses."""
+        """The Services, with the ends of their pods and of their external endpoints."""
         services = {service_vertex(service.key): service for service in self.state.cluster.services}
         return {vertex: Party(vertex, self._behind(service), service) for vertex, service in services.items()}
 
     def backends(self, service: Vertex) -> list[Party]:
-        """The workloads behind *service*."""
-        return [self.workloads[one] for one in self._workloads.backends.get(service, ()) if one in self.workloads]
+        """List the workloads that *service* selects."""
+        return [
+            self.workloads[workload]
+            for workload in self._workloads.backends.get(service, ())
+            if workload in self.workloads
+        ]
 
     def templates(self, workload: Vertex) -> Sequence[PodTemplate]:
-        """Those of *workload*, the one of its next pods first."""
+        """Return the pod templates of *workload*, starting with that of its next pod."""
         return self._workloads.templates[workload]
 
     def pod(self, row: int) -> Party:
-        """The pod in that *row*."""
+        """Return the pod with index *row* as a peer."""
         end = end_of_pod(self.state, row)
         if not (self._is_seen(row) and end.node):
             end = replace(end, node="", possible_nodes=self._unplaced(self._template(row)).possible_nodes)
         return Party(Vertex(POD, end.namespace, end.pod), (end,))
 
     def placed_pods(self) -> set[str]:
-        """The keys of the pods whose nodes gxsim has chosen."""
+        """Return the keys of the pods whose node gxsim chose."""
         rows = np.flatnonzero(self.state.pod_active).tolist()
         return {self.state.pod_key(row) for row in rows if not self._is_seen(row)}
 
     def asks_dns(self, party: Party) -> bool:
-        """Whether the pods of *party* send their lookups to the cluster's DNS."""
+        """Return True if the pods of *party* resolve names through the cluster DNS."""
         templates = self._workloads.templates.get(party.vertex)
         return asks_cluster_dns(templates[0]) if templates else all(end.is_on_pod_network for end in party.ends)
 
     def selecting_labels(self, party: Party) -> dict[str, str]:
-        """The labels that all pods of *party* have: those by which its Service or controller selects them, if any."""
+        """Return the labels common to all pods of *party*, narrowed to those that its selector uses, if any."""
         common = dict(sorted(set.intersection(*(set(end.labels) for end in party.ends))))
         owners = (self.state.owners[row].workload for row in self._workloads.owners.get(party.vertex, ()))
-        selector = party.service.selector if party.service else next((one.selector for one in owners), None)
+        selector = party.service.selector if party.service else next((workload.selector for workload in owners), None)
         keys = [requirement.key for requirement in selector.requirements] if selector else []
         return {key: common[key] for key in keys if key in common} or common
 
     def named(self, text: str, where: Argument | str, namespace: str = "") -> Party:
-        """What *text* means: a workload rather than its Service, and one of *namespace* rather than another.
+        """Resolve *text* to a peer, preferring a workload to its Service, and *namespace* to others.
 
-        Raises ScenarioError about *where*, with the nearest name.
+        Raises ScenarioError about *where*, with the nearest name, if nothing matches.
         """
         if text == OUTSIDE.key:
             return OUTSIDE
         if _is_network(text):
             return self._at_address(text)
-        for own in (namespace, "") if namespace else ("",):
+        for scope in (namespace, "") if namespace else ("",):
             for group in (self.workloads, self.services, self._nodes):
-                known = (_target(one) for one in group if own in ("", one.namespace))
-                if found := choose(text, known, where if isinstance(where, Argument) else None):
-                    return _with_ends(group[Vertex(found.kind, found.namespace, found.name)], where)
-        pods = (one for one in targets(self.state) if one.kind == POD)
-        if found := choose(text, pods):
+                known = (_target(vertex) for vertex in group if scope in ("", vertex.namespace))
+                if match := choose(text, known, where if isinstance(where, Argument) else None):
+                    return _with_ends(group[Vertex(match.kind, match.namespace, match.name)], where)
+        pods = (target for target in targets(self.state) if target.kind == POD)
+        if match := choose(text, pods):
             rows = np.flatnonzero(self.state.pod_active).tolist()
-            return self.pod(next(row for row in rows if self.state.pod_key(row) == found.key))
+            return self.pod(next(row for row in rows if self.state.pod_key(row) == match.key))
         raise ScenarioError(where, f"the input has no workload, Service, pod or node {text!r}; {self._nearest(text)}")
 
     def matching(self, pattern: str, where: str) -> list[Party]:
-        """The workloads whose ``namespace/name`` matches *pattern*, or what it names if it has no ``*``."""
+        """List the workloads whose ``namespace/name`` matches *pattern*. Without ``*``, resolve it as a name."""
         if "*" not in pattern:
             return [self.named(pattern, where)]
-        if found := [party for party in self.workloads.values() if fnmatchcase(party.key, pattern)]:
-            return found
+        if matches := [party for party in self.workloads.values() if fnmatchcase(party.key, pattern)]:
+            return matches
         raise ScenarioError(
             where, f"no workload matches {pattern!r}; write NAMESPACE/NAME, such as shop/* or shop/web*"
         )
 
     def lacking_namespace(self, pattern: str) -> str:
-        """The namespace that *pattern* names or matches, where no workload or Service is in it; else empty."""
+        """Return the namespace part of *pattern* if no workload or Service is in it, and otherwise an empty string."""
         namespace, slash, _ = pattern.partition("/")
         is_kind_and_name = pattern.count("/") == 1 and any(is_kind(namespace, kind) for kind in KINDS)
         if not slash or is_kind_and_name or _is_network(pattern):
@@ -155,7 +163,7 @@ class Parties:
 
     @cached_property
     def namespaces(self) -> list[str]:
-        """Those with a workload or a Service."""
+        """The namespaces that have a workload or a Service."""
         return sorted({vertex.namespace for vertex in (*self.workloads, *self.services)})
 
     @cached_property
@@ -167,12 +175,17 @@ class Parties:
         return any(not self.state.owners[row].deleted for row in self._workloads.owners[workload])
 
     def _is_seen(self, pod: int) -> bool:
+        """Return True if the pod's node comes from a snapshot rather than from gxsim's scheduler."""
         return bool(self.state.pod_origin[pod] == ORIGIN_SNAPSHOT) and self.state.pod_key(pod) not in self._chosen
 
     def _template(self, pod: int) -> PodTemplate:
         return self.state.templates[self.state.pod_template[pod]]
 
     def _end_in_workload(self, pod: int) -> End:
+        """Return the end that represents *pod* in its workload.
+
+        Its address or node is kept only if a policy needs it.
+        """
         if self.policies.depends_on_place and self._is_seen(pod):
             end = end_of_pod(self.state, pod)
             if end.address or end.node:
@@ -180,7 +193,7 @@ class Parties:
         return self._unplaced(self._template(pod))
 
     def _unplaced(self, template: PodTemplate) -> End:
-        """Any pod of *template*, on the nodes that its nodeName, nodeSelector and node affinity leave to it."""
+        """Return the end for any pod of *template*, on the nodes that its nodeName, selector and affinity allow."""
         end, nodes = end_of_template(template), self.state.nodes
         key = template.node_name, template.node_affinity, *template.node_selector.items()
         if not (any(key) and self.policies.depends_on_place):
@@ -191,12 +204,12 @@ class Parties:
         return replace(end, possible_nodes=self._possible_nodes[key])
 
     def _distinct(self, ends: Iterable[End]) -> tuple[End, ...]:
-        """One of *ends* for all that neither a policy nor the port of a Service tells apart."""
-        own = list(dict.fromkeys(ends))
-        if len(own) == 1:
-            return tuple(own)
-        classes = self.policies.population(own).rows.tolist()
-        return tuple({(row, end.named_ports): end for row, end in zip(classes, own, strict=True)}.values())
+        """Keep one of *ends* for each class that neither a policy nor a named port tells apart."""
+        unique = list(dict.fromkeys(ends))
+        if len(unique) == 1:
+            return tuple(unique)
+        classes = self.policies.population(unique).rows.tolist()
+        return tuple({(row, end.named_ports): end for row, end in zip(classes, unique, strict=True)}.values())
 
     def _behind(self, service: Service) -> tuple[End, ...]:
         pods = [end for party in self.backends(service_vertex(service.key)) for end in party.ends]
@@ -207,7 +220,7 @@ class Parties:
         return self._at_address(address).ends[0]
 
     def _at_address(self, address: str) -> Party:
-        """The node or the pod that has *address*, else a host outside."""
+        """Return the node or pod that has *address*, or else an external host."""
         for party, node in zip(self._nodes.values(), self.state.nodes, strict=True):
             if address in node.addresses:
                 return party
@@ -234,6 +247,7 @@ def _is_network(text: str) -> bool:
 
 
 def _with_ends(party: Party, where: Argument | str) -> Party:
+    """Return *party*, or raise ScenarioError if it is a Service without pods or addresses."""
     if party.ends:
         return party
     if party.service and (name := party.service.external_name):
@@ -242,21 +256,21 @@ def _with_ends(party: Party, where: Argument | str) -> Party:
 
 
 class ShortNames:
-    """Names for many of the parties *among* which they are chosen."""
+    """Abbreviates lists of peers, given all the peers *among* which they are chosen."""
 
     def __init__(self, among: Sequence[Party]):
         self._sizes = Counter(party.vertex.namespace for party in among if party.vertex.namespace)
 
     def of(self, chosen: Iterable[Party]) -> Iterator[str]:
-        """The keys of *chosen*, with ``shop/*`` for all workloads of a namespace and ``*/*`` for those of all."""
+        """Yield the keys of *chosen*, with ``shop/*`` for a whole namespace and ``*/*`` for all workloads."""
         by_namespace = defaultdict[str, list[Party]](list)
         for party in chosen:
             by_namespace[party.vertex.namespace].append(party)
         others = by_namespace.pop("", [])
-        whole = {name for name, own in by_namespace.items() if len(own) == self._sizes[name]}
-        if len(whole) == len(self._sizes) > 1:
+        complete = {name for name, members in by_namespace.items() if len(members) == self._sizes[name]}
+        if len(complete) == len(self._sizes) > 1:
             yield "*/*"
         else:
-            for name, own in by_namespace.items():
-                yield from [f"{name}/*"] if name in whole and own[1:] else (party.key for party in own)
+            for name, members in by_namespace.items():
+                yield from [f"{name}/*"] if name in complete and members[1:] else (party.key for party in members)
         yield from (party.key for party in others)

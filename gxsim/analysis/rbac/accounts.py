@@ -1,4 +1,4 @@
-"""The ServiceAccounts of a cluster, and the workloads that run under each."""
+"""List the ServiceAccounts of a cluster, and the workloads that use each."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -13,7 +13,7 @@ _ENDED = ("Succeeded", "Failed")
 
 
 def workloads_by_account(cluster: Cluster) -> dict[Subject, list[Target]]:
-    """What runs or will run under each account: workloads that no other one owns, and pods without a controller."""
+    """Map each ServiceAccount to the top-level workloads and bare pods that use it or will use it."""
     owners = {workload.full_key: workload.owner for workload in cluster.workloads}
     accounts: dict[Subject, dict[Target, None]] = defaultdict(dict)
     for kind, name, template in _running(cluster):
@@ -26,13 +26,13 @@ def workloads_by_account(cluster: Cluster) -> dict[Subject, list[Target]]:
 
 
 def stated_accounts(cluster: Cluster) -> set[Subject]:
-    """The accounts that the input has as objects, and ``default`` of each namespace."""
+    """Return the ServiceAccounts in the input, plus ``default`` in every namespace."""
     keys = (*cluster.accounts, *((namespace, "default") for namespace in cluster.namespaces))
     return {Subject(ACCOUNT, name, namespace) for namespace, name in keys}
 
 
 def _running(cluster: Cluster) -> Iterator[tuple[str, str, PodTemplate]]:
-    """Kind, name and template of each workload that may make pods, and of the controller of each pod that runs."""
+    """Yield (kind, name, template) for each workload that can create pods, and for the owner of each active pod."""
     for workload in cluster.workloads:
         if not workload.finished and (workload.replicas or workload.owner is None):
             yield workload.kind, workload.name, workload.template

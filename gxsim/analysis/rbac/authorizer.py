@@ -1,6 +1,7 @@
-"""The RBAC authorizer: whether a user may make a request, who may, and all that a subject may.
+"""The RBAC authorizer, with ClusterRole aggregation and a search for near misses of a denied request.
 
-Source: kubernetes plugin/pkg/auth/authorizer/rbac/rbac.go and pkg/registry/rbac/validation/rule.go.
+Sources: kubernetes plugin/pkg/auth/authorizer/rbac/rbac.go, pkg/registry/rbac/validation/rule.go and
+pkg/controller/clusterroleaggregation/clusterroleaggregation_controller.go.
 """
 
 from collections import defaultdict
@@ -8,7 +9,6 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cache, cached_property
 
-from gxsim.analysis.rbac.aggregation import aggregated
 from gxsim.loader.case import only_namespaces
 from gxsim.loader.objects.rbac import BOOTSTRAP_VERSION, bootstrap_policy, roles_and_bindings
 from gxsim.model.base.notes import ASSUMED, Note
@@ -16,6 +16,7 @@ from gxsim.model.k8s.cluster import RUNNING_KINDS, Cluster
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.rbac import (
     ACCOUNT,
+    ANY,
     BUILT_IN,
     GROUP,
     MASTERS,
@@ -30,12 +31,54 @@ from gxsim.model.k8s.rbac import (
     subject_of_user,
 )
 
-_URLS = ""  # in place of a resource, for the rules that have URLs
+
+def aggregated(roles: Iterable[Role]) -> list[Role]:
+    """Return *roles* with each aggregated ClusterRole given the rules of all roles that it selects, transitively.
+
+    Its own rules stay only if it gains none, because the controller then applies nothing. Roles that select each other
+    keep all their rules, which is the most that any order of reconciliation can leave.
+    """
+    roles = list(roles)
+    by_name = {role.name: role for role in sorted(roles, key=lambda role: role.name) if role.kind == "ClusterRole"}
+    selected = {
+        name: [
+            other.name
+            for selector in role.aggregates
+            for other in by_name.values()
+            if other is not role and selector.matches(other.labels)
+        ]
+        for name, role in by_name.items()
+        if role.aggregates
+    }
+    reached = {name: _reached(name, selected) for name in selected}
+    replaced = {
+        name for name, others in reached.items() if name not in others and any(by_name[other].rules for other in others)
+    }
+
+    def settled(role: Role) -> Role:
+        sources = [by_name[name] for name in (*reached[role.name], role.name) if name not in replaced]
+        return replace(role, rules=tuple(dict.fromkeys(rule for source in sources for rule in source.rules)))
+
+    return [settled(role) if role.kind == "ClusterRole" and role.aggregates else role for role in roles]
+
+
+def _reached(name: str, selected: Mapping[str, list[str]]) -> dict[str, None]:
+    """Return the names of the roles that *name* selects, directly or transitively, in the controller's order."""
+    reached: dict[str, None] = {}
+    waiting = selected[name][::-1]
+    while waiting:
+        if (other := waiting.pop()) not in reached:
+            reached[other] = None
+            waiting += selected.get(other, [])[::-1]
+    return reached
+
+
+_URLS = ""  # index key for the rules with non-resource URLs
 
 
 @dataclass(frozen=True, slots=True)
 class Grant:
-    """One rule that a binding gives to one of its subjects; binding and rule have a ``source``."""
+    """One rule that a binding gives to one of its subjects."""
 
     subject: Subject
     binding: Binding
@@ -43,12 +86,12 @@ class Grant:
 
     @property
     def namespace(self) -> str:
-        """Where the rule holds; empty for the whole cluster."""
+        """The namespace in which the rule applies; empty if it is cluster-wide."""
         return self.binding.namespace
 
     @property
     def is_built_in(self) -> bool:
-        """Whether every cluster has the binding, and has it for this subject."""
+        """Whether every cluster has this binding for this subject."""
         return (self.binding.full_key, self.subject) in _bootstrap_subjects()
 
     def allows(self, request: Request) -> bool:
@@ -57,10 +100,10 @@ class Grant:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Decision:
-    """The answer to one request. ``grants`` allow it, one for each binding; system:masters needs none.
+    """The authorizer's answer to one request.
 
-    A refusal is not certain where the input lacks objects that might allow the request. ``without_role`` are the
-    user's bindings for it whose role does not exist.
+    ``grants`` allow it, one per binding; system:masters needs none. A denial is uncertain if the input may lack objects
+    that allow the request. ``without_role`` are the user's applicable bindings whose role does not exist.
     """
 
     allowed: bool
@@ -72,19 +115,19 @@ class Decision:
 class Permissions:
     """The roles and bindings of a cluster, indexed by subject and by resource.
 
-    ``roles`` have their aggregated rules. ``bindings`` begin with those of the whole cluster. ``missing`` are the RBAC
-    kinds of which a snapshot may lack objects, and ``notes`` name the objects that cannot be read.
+    ``roles`` include their aggregated rules. ``bindings`` start with the cluster-wide ones. ``missing`` are the RBAC
+    kinds that a snapshot may not fully contain, and ``notes`` name unreadable objects.
     """
 
     def __init__(self, objects: Iterable[Role | Binding], cluster: Cluster, notes: Iterable[Note] = ()) -> None:
         objects = list(objects)
         self._cluster = cluster
-        self.is_of_snapshot = bool(cluster.exported_kinds & RUNNING_KINDS) or any(one.is_live for one in objects)
+        self.is_of_snapshot = bool(cluster.exported_kinds & RUNNING_KINDS) or any(obj.is_live for obj in objects)
         self._only_namespaces = _only_namespaces(objects, cluster)
         self.notes = tuple(notes)
-        roles = aggregated(one for one in objects if isinstance(one, Role))
+        roles = aggregated(obj for obj in objects if isinstance(obj, Role))
         self.roles: Mapping[Key, Role] = {role.full_key: role for role in roles}
-        self.bindings = sorted((one for one in objects if isinstance(one, Binding)), key=lambda one: one.full_key)
+        self.bindings = sorted((obj for obj in objects if isinstance(obj, Binding)), key=lambda obj: obj.full_key)
         self.missing = self.missing_in(None)
         self._by_name: dict[tuple[str, bool], list[tuple[int, Subject]]] = defaultdict(list)
         self._by_role: dict[Key, list[int]] = defaultdict(list)
@@ -94,7 +137,11 @@ class Permissions:
                 self._by_name[subject.user or subject.name, subject.kind == GROUP].append((row, subject))
 
     def missing_in(self, namespace: str | None) -> tuple[str, ...]:
-        """The kinds that a snapshot lacks for requests in *namespace*; empty: for the whole cluster, None: anywhere."""
+        """Return the RBAC kinds that a snapshot lacks for requests in *namespace*.
+
+        An empty string means cluster-scoped requests, and None means any namespace. Manifests are assumed to be
+        complete.
+        """
         if not self.is_of_snapshot:
             return ()
         cluster = self._cluster
@@ -111,12 +158,12 @@ class Permissions:
 
     @property
     def subjects(self) -> list[Subject]:
-        """All that a binding names, sorted."""
+        """The subjects that any binding names, sorted."""
         return sorted({subject for binding in self.bindings for subject in binding.subjects})
 
     @cached_property
     def own_grants(self) -> Mapping[Subject, list[Grant]]:
-        """The grants of the bindings that name each subject itself, and not a group that it is in."""
+        """The grants of each subject from bindings that name it directly, rather than through a group."""
         grants = defaultdict[Subject, list[Grant]](list)
         for binding in self.bindings:
             for named in dict.fromkeys(binding.subjects):
@@ -125,12 +172,12 @@ class Permissions:
         return dict(sorted(grants.items()))
 
     def rules_of(self, binding: Binding) -> tuple[Rule, ...]:
-        """The rules that *binding* gives; none where its role does not exist."""
+        """Return the rules of the role of *binding*; none if the role does not exist."""
         role = self.roles.get(binding.role_key)
         return role.rules if role else ()
 
     def bindings_of(self, user: str, groups: Iterable[str]) -> list[tuple[Binding, Subject]]:
-        """The bindings that name *user* or one of *groups*, each with the first subject by which it does."""
+        """List the bindings that name *user* or one of *groups*, each with the first subject that matches."""
         rows: dict[int, Subject] = {}
         for name in ((user, False), *((group, True) for group in groups)):
             for row, subject in self._by_name.get(name, ()):
@@ -138,7 +185,7 @@ class Permissions:
         return [(self.bindings[row], rows[row]) for row in sorted(rows)]
 
     def decide(self, user: str, groups: Iterable[str], request: Request) -> Decision:
-        """Whether *user* may make *request*, who is in exactly these *groups*: ``Subject.groups`` has the implied."""
+        """Authorize *request* for a *user* in exactly these *groups*. ``Subject.groups`` has the implied ones."""
         groups = tuple(groups)
         bound = [pair for pair in self.bindings_of(user, groups) if _holds_for(pair[0], request)]
         grants = tuple(
@@ -155,14 +202,14 @@ class Permissions:
         )
 
     def who_may(self, request: Request, *, in_any_namespace: bool = False) -> list[Grant]:
-        """A grant for each subject of each binding that allows *request*; a group stands for its members.
+        """List a grant for each subject of each binding that allows *request*. Groups are not expanded.
 
-        With *in_any_namespace* the RoleBindings of all namespaces count, whichever the request names.
+        With *in_any_namespace*, the RoleBindings of all namespaces count, whatever the request's namespace.
         """
         return self._granting(request, lambda rules: _first_rule(rules, request), in_any_namespace)
 
     def who_may_some(self, request: Request, *, in_any_namespace: bool = False) -> list[Grant]:
-        """The same for the bindings that allow *request* only for the objects that a rule names."""
+        """List the grants that allow *request* only for specific resourceNames, like ``who_may`` otherwise."""
 
         def limited_rule(rules: tuple[Rule, ...]) -> Rule | None:
             limited = (r for r in rules if r.resource_names and r.allows(replace(request, name=r.resource_names[0])))
@@ -173,6 +220,7 @@ class Permissions:
     def _granting(
         self, request: Request, rule_among: Callable[[tuple[Rule, ...]], Rule | None], in_any_namespace: bool
     ) -> list[Grant]:
+        """List a grant for each subject bound to a role in whose rules *rule_among* finds one for *request*."""
         patterns = (_URLS,) if request.url else request.patterns
         keys = {key for pattern in patterns for key in self._by_resource.get(pattern, ())}
         rules = {key: rule for key in keys if (rule := rule_among(self.roles[key].rules))}
@@ -185,7 +233,7 @@ class Permissions:
         ]
 
     def grants(self, subject: Subject, groups: Iterable[str] | None = None) -> list[Grant]:
-        """All rules that *subject* has in any namespace, also through *groups*: by default those that it implies."""
+        """List the grants of *subject* in any namespace, including those of *groups* (default: its implied ones)."""
         bound = self.bindings_of(subject.user, subject.groups if groups is None else groups)
         return [
             Grant(named, binding, rule)
@@ -195,7 +243,7 @@ class Permissions:
         ]
 
     def notes_on(self, grants: Iterable[Grant]) -> Iterator[Note]:
-        """The notes of an answer that rests on *grants*: what cannot be read, and built-in objects that it uses."""
+        """Yield notes on unreadable RBAC objects, and on the built-in roles that *grants* rely on."""
         yield from self.notes
         roles = {
             grant.binding.role_name
@@ -209,7 +257,7 @@ class Permissions:
 
     @cached_property
     def _by_resource(self) -> Mapping[str, set[Key]]:
-        """The roles with a binding by each entry of the ``resources`` of their rules."""
+        """The keys of the bound roles, indexed by each ``resources`` entry of their rules."""
         roles = defaultdict(set)
         for key in self._by_role.keys() & self.roles.keys():
             for rule in self.roles[key].rules:
@@ -219,19 +267,19 @@ class Permissions:
 
 
 def permissions_of(cluster: Cluster) -> Permissions:
-    """The roles and bindings of *cluster*, read now, with the built-in ones that the input lacks.
+    """Read the roles and bindings of *cluster*, adding the built-in ones that the input lacks.
 
-    A snapshot that has a built-in object of a kind has all of that kind that its cluster has.
+    If a snapshot has any built-in object of a kind, it is assumed to have all of that kind.
     """
     objects, notes = roles_and_bindings(cluster.access_objects)
-    built_in = {one.full_key: one for one in bootstrap_policy()}
-    exported = {one.kind for one in objects if one.is_live and one.full_key in built_in}
-    lacking = {key: one for key, one in built_in.items() if one.kind not in exported}
-    return Permissions((lacking | {one.full_key: one for one in objects}).values(), cluster, notes)
+    built_in = {obj.full_key: obj for obj in bootstrap_policy()}
+    exported = {obj.kind for obj in objects if obj.is_live and obj.full_key in built_in}
+    lacking = {key: obj for key, obj in built_in.items() if obj.kind not in exported}
+    return Permissions((lacking | {obj.full_key: obj for obj in objects}).values(), cluster, notes)
 
 
 def account_of(template: PodTemplate) -> Subject:
-    """The ServiceAccount under which the pods of *template* run."""
+    """Return the ServiceAccount that the pods of *template* use."""
     spec = template.manifest.get("spec") or {}
     return Subject(
         ACCOUNT, spec.get("serviceAccountName") or spec.get("serviceAccount") or "default", template.namespace
@@ -239,8 +287,8 @@ def account_of(template: PodTemplate) -> Subject:
 
 
 def _only_namespaces(objects: Iterable[Role | Binding], cluster: Cluster) -> Collection[str]:
-    """The namespaces whose Roles and RoleBindings a snapshot is limited to; empty where it has those of all."""
-    shown = {one.namespace for one in objects if one.is_live and one.namespace}
+    """Return the namespaces to which a snapshot's Roles and RoleBindings are limited; empty if it covers all."""
+    shown = {obj.namespace for obj in objects if obj.is_live and obj.namespace}
     if namespaces := only_namespaces(cluster):
         return namespaces if shown.issubset(namespaces) else ()
     return shown if len(shown) == 1 and "Pod" not in cluster.exported_kinds and "kube-system" not in shown else ()
@@ -256,5 +304,44 @@ def _first_rule(rules: Iterable[Rule], request: Request) -> Rule | None:
 
 @cache
 def _bootstrap_subjects() -> frozenset[tuple[Key, Subject]]:
-    bindings = (one for one in bootstrap_policy() if isinstance(one, Binding))
+    bindings = (obj for obj in bootstrap_policy() if isinstance(obj, Binding))
     return frozenset((binding.full_key, subject) for binding in bindings for subject in binding.subjects)
+
+
+# How a grant can differ from a request, likeliest mistake first.
+ACCOUNT_NAMESPACE = "account's namespace"
+NAMESPACE, NAME, API_GROUP, SUBRESOURCE, VERB = "namespace", "name", "API group", "subresource", "verb"
+DIFFERENCES = (ACCOUNT_NAMESPACE, NAME, API_GROUP, NAMESPACE, SUBRESOURCE, VERB)
+
+
+def nearest_grants(
+    permissions: Permissions, subject: Subject, groups: Iterable[str], request: Request
+) -> list[tuple[str, Grant]]:
+    """List the grants that miss the denied *request* in exactly one respect, each with the name of that respect."""
+    near = [
+        (difference, grant)
+        for grant in permissions.grants(subject, groups)
+        if (difference := next((name for name, other in _variants(request, grant) if grant.allows(other)), ""))
+    ]
+    if subject.kind == ACCOUNT:
+        others = (grant for grant in permissions.who_may(request) if grant.subject.kind == ACCOUNT)
+        near += [(ACCOUNT_NAMESPACE, grant) for grant in others if grant.subject.name == subject.name != "default"]
+    return sorted(near, key=lambda pair: DIFFERENCES.index(pair[0]))
+
+
+def _variants(request: Request, grant: Grant) -> Iterator[tuple[str, Request]]:
+    """Yield copies of *request* in which one attribute at a time is set to match *grant*, with its name."""
+    rule = grant.rule
+    yield from ((VERB, replace(request, verb=verb)) for verb in rule.verbs[:1])
+    if request.url:
+        return
+    yield NAMESPACE, replace(request, namespace=grant.namespace)
+    yield from ((NAME, replace(request, name=name)) for name in rule.resource_names[:1])
+    if ANY not in rule.resources:
+        yield from ((API_GROUP, replace(request, group=group)) for group in rule.api_groups[:1])
+    yield from ((SUBRESOURCE, replace(request, subresource=part)) for part in _parts(rule, request.resource))
+
+
+def _parts(rule: Rule, plural: str) -> list[str]:
+    """List the subresources of *plural* that *rule* names. An empty string stands for the resource itself."""
+    return [part for name, _, part in (resource.partition("/") for resource in rule.resources) if name == plural]

@@ -1,7 +1,8 @@
-"""The field of a pod that lets a process in one of its containers act as root of its node.
+"""Find the field of a pod spec that lets a container act as root on its node.
 
-Sources: kubernetes.io/docs/concepts/security/linux-kernel-security-constraints, the warning on hostPath in
-docs/concepts/storage/volumes, and capabilities(7). Faults of kernel and runtime are not counted.
+Kernel and runtime vulnerabilities are not considered. Sources:
+kubernetes.io/docs/concepts/security/linux-kernel-security-constraints, the warning on hostPath in
+docs/concepts/storage/volumes, and capabilities(7).
 """
 
 import posixpath
@@ -12,15 +13,15 @@ from typing import Any, NamedTuple
 Object = Mapping[str, Any]
 FieldPath = tuple[str | int, ...]
 
-# Mounting, loading kernel modules, and opening any file of the host by its handle.
+# These allow mounting, loading kernel modules, or opening any host file by its handle.
 CAPABILITIES = ("ALL", "SYS_ADMIN", "SYS_MODULE", "DAC_READ_SEARCH")
 WITH_HOST_PID = "SYS_PTRACE"
-# Of runtimes; they are open to root and to its group. A read-only mount is enough.
+# Container runtime sockets, which root and root's group can use. A read-only mount is enough.
 SOCKETS = (
     *("/run/containerd/containerd.sock", "/run/k3s/containerd/containerd.sock", "/run/crio/crio.sock"),
     *("/run/docker.sock", "/run/dockershim.sock", "/run/cri-dockerd.sock"),
 )
-# Credentials, which root alone can read.
+# Credentials that only root can read.
 READ_PATHS = (
     *("/var/lib/kubelet/pods", "/var/lib/kubelet/pki", "/var/lib/etcd/member"),
     *(f"/etc/kubernetes/{name}" for name in ("pki/ca.key", "pki/sa.key", "pki/etcd/ca.key")),
@@ -32,7 +33,7 @@ READ_PATHS = (
         for part in ("agent", "server/tls", "server/cred", "server/db", "server/token")
     ),
 )
-# What the node runs as root. The files of /dev can be replaced, though the runtime refuses to open a disk.
+# Files that the node runs as root. Entries in /dev can be replaced, although the runtime denies opening a disk.
 WRITE_PATHS = (
     *("/etc/kubernetes/manifests", "/etc/cron.d", "/etc/systemd/system", "/root/.ssh", "/opt/cni/bin"),
     *("/bin", "/sbin", "/usr/bin", "/usr/sbin", "/usr/local/bin", "/proc/sys/kernel", "/dev", "/etc/crontab"),
@@ -42,7 +43,7 @@ WRITE_PATHS = (
 
 
 class NodeFolder(NamedTuple):
-    """A *folder* of the node that is a volume of a pod: its own hostPath, or the *volume* behind a *claim*."""
+    """A host *folder* that a pod mounts: as a hostPath, or through the PVC *claim* bound to the PV *volume*."""
 
     folder: str
     claim: str = ""
@@ -50,9 +51,9 @@ class NodeFolder(NamedTuple):
 
 
 class HostAccess(NamedTuple):
-    """*how* a pod gets at its node, as a clause, and the *path* of the field in its spec.
+    """A clause on *how* a pod gains control of its node, and the *path* of the field in its spec.
 
-    Pod Security does not see what a pod has *through* a claim.
+    *through* is set if the access goes through a PVC, which Pod Security does not inspect.
     """
 
     how: str
@@ -61,15 +62,18 @@ class HostAccess(NamedTuple):
 
 
 def host_access(spec: Object, claimed: Iterable[tuple[str, NodeFolder]] = ()) -> HostAccess | None:
-    """The first field of a pod's *spec* that gives its node away; None without one.
+    """Return the first field of the pod *spec* that gives control of the node, or None.
 
-    *claimed* are the folders behind its claims, each after the name that its containers mount. Init containers that
-    have ended do not count, nor does a pod in a user namespace of its own.
+    *claimed* pairs volume names with the host folders behind the pod's PVCs. Finished init containers do not count, nor
+    do pods in their own user namespace.
     """
     if spec.get("hostUsers") is False:
         return None
-    own = (volume for volume in spec.get("volumes") or () if volume.get("hostPath"))
-    folders = [*((one.get("name"), NodeFolder(one["hostPath"].get("path") or "")) for one in own), *claimed]
+    host_volumes = (volume for volume in spec.get("volumes") or () if volume.get("hostPath"))
+    folders = [
+        *((volume.get("name"), NodeFolder(volume["hostPath"].get("path") or "")) for volume in host_volumes),
+        *claimed,
+    ]
     for path, container in lasting_containers(spec):
         for access in chain(_by_privilege(spec, container, path), _by_mount(spec, container, path, folders=folders)):
             return access
@@ -77,7 +81,7 @@ def host_access(spec: Object, claimed: Iterable[tuple[str, NodeFolder]] = ()) ->
 
 
 def lasting_containers(spec: Object) -> Iterator[tuple[FieldPath, Object]]:
-    """The containers of a pod's *spec* that run once it has started, each with its path."""
+    """Yield (path, container) for the containers that keep running after startup, including sidecars."""
     for group in ("containers", "initContainers", "ephemeralContainers"):
         for index, container in enumerate(spec.get(group) or ()):
             if group != "initContainers" or container.get("restartPolicy") == "Always":
@@ -85,9 +89,9 @@ def lasting_containers(spec: Object) -> Iterator[tuple[FieldPath, Object]]:
 
 
 def _context(spec: Object, container: Object) -> Object:
-    """The security context that holds for *container*."""
-    own = {key: value for key, value in (container.get("securityContext") or {}).items() if value is not None}
-    return {**(spec.get("securityContext") or {}), **own}
+    """Return the effective securityContext of *container*, merged over that of the pod."""
+    overrides = {key: value for key, value in (container.get("securityContext") or {}).items() if value is not None}
+    return {**(spec.get("securityContext") or {}), **overrides}
 
 
 def _may_be_root(context: Object) -> bool:
@@ -95,24 +99,27 @@ def _may_be_root(context: Object) -> bool:
 
 
 def _by_privilege(spec: Object, container: Object, path: FieldPath) -> Iterator[HostAccess]:
-    name, own = f"container {container.get('name')}", container.get("securityContext") or {}
+    """Yield the host access that privileged mode, a Windows host process or a capability gives *container*."""
+    name, container_context = f"container {container.get('name')}", container.get("securityContext") or {}
     context = _context(spec, container)
-    if own.get("privileged"):
+    if container_context.get("privileged"):
         yield HostAccess(f"{name} is privileged", (*path, "securityContext", "privileged"))
     if (context.get("windowsOptions") or {}).get("hostProcess"):
         yield HostAccess(f"{name} is a host process", (*path, "securityContext", "windowsOptions", "hostProcess"))
-    if not _may_be_root(context):  # added capabilities are root's alone
+    if not _may_be_root(context):  # only root gets added capabilities
         return
-    for index, written in enumerate((own.get("capabilities") or {}).get("add") or ()):
+    for index, written in enumerate((container_context.get("capabilities") or {}).get("add") or ()):
         capability = str(written).upper().removeprefix("CAP_")
         if capability in CAPABILITIES or (capability == WITH_HOST_PID and spec.get("hostPID")):
-            how = f"{name} has {'hostPID and ' * (capability == WITH_HOST_PID)}the capability {capability}"
+            prefix = "hostPID and " if capability == WITH_HOST_PID else ""
+            how = f"{name} has {prefix}the capability {capability}"
             yield HostAccess(how, (*path, "securityContext", "capabilities", "add", index))
 
 
 def _by_mount(
     spec: Object, container: Object, path: FieldPath, *, folders: Sequence[tuple[str, NodeFolder]]
 ) -> Iterator[HostAccess]:
+    """Yield the host access that *container* gains by mounting one of the host *folders*."""
     names = [volume.get("name") for volume in spec.get("volumes") or ()]
     for (name, source), (index, mount) in product(folders, enumerate(container.get("volumeMounts") or ())):
         if mount.get("name") != name:
@@ -127,26 +134,28 @@ def _by_mount(
 
 
 def _who_gets_node(context: Object, folder: str, *, is_read_only: bool) -> str:
-    """What lets a container with *context* take over the node by its *folder*, as a clause; empty if nothing does."""
+    """Return a clause on the identity that lets a container take over the node through *folder*; empty if it cannot."""
     if _may_be_root(context):
-        return "may run as root" * _contains(folder, (*SOCKETS, *READ_PATHS, *(() if is_read_only else WRITE_PATHS)))
+        paths = (*SOCKETS, *READ_PATHS) if is_read_only else (*SOCKETS, *READ_PATHS, *WRITE_PATHS)
+        return "may run as root" if _contains(folder, paths) else ""
     if 0 in (context.get("runAsGroup"), context.get("fsGroup"), *(context.get("supplementalGroups") or ())):
-        return "is in root's group" * _contains(folder, SOCKETS)
-    # Without runAsGroup the image decides, and a user that it does not list gets the group 0.
-    return "may be in root's group" * (context.get("runAsGroup") is None and folder in SOCKETS)
+        return "is in root's group" if _contains(folder, SOCKETS) else ""
+    # Without runAsGroup the image decides, and a user that it does not list gets group 0.
+    return "may be in root's group" if context.get("runAsGroup") is None and folder in SOCKETS else ""
 
 
 def is_sensitive(folder: str) -> bool:
-    """Whether some mount of *folder* gives a node away; an empty one is none."""
+    """Return True if mounting the host *folder* can give control of the node. An empty path cannot."""
     return bool(folder) and _contains(_normal(folder), (*SOCKETS, *READ_PATHS, *WRITE_PATHS))
 
 
 def _contains(folder: str, paths: Iterable[str]) -> bool:
+    """Return True if any of *paths* is *folder* or lies below it."""
     start = f"{folder.rstrip('/')}/"
     return any(f"{path}/".startswith(start) for path in paths)
 
 
 def _normal(path: str) -> str:
-    """*path* without dots and doubled slashes, and with /run for /var/run, which is a link to it."""
+    """Normalise *path*, and rewrite /var/run to /run, to which it links."""
     path = posixpath.normpath(f"/{path.lstrip('/')}")
     return path.removeprefix("/var") if f"{path}/".startswith("/var/run/") else path

@@ -1,6 +1,6 @@
-"""The workloads and pods that a rule can name: those of the input, and those that controllers make of them.
+"""Resolve the resourceNames of RBAC rules to workloads and pods, including objects that controllers generate.
 
-A name that a controller chooses is not in manifests. A rule that has a name of that form is taken to mean the object.
+Generated names are not in manifests. A name of the right form is assumed to mean the generated object.
 """
 
 import re
@@ -15,7 +15,7 @@ from gxsim.model.k8s.rbac import Key
 REPLICA_SET, REVISION = "ReplicaSet", "ControllerRevision"
 _LETTER = "[bcdfghjklmnpqrstvwxz2456789]"  # alphanums of k8s.io/apimachinery pkg/util/rand
 _HASH, _RANDOM = f"-{_LETTER}{{6,10}}", f"-{_LETTER}{{5}}"
-# What follows the name of a workload in those of its pods; a StatefulSet's have their ordinal.
+# Suffixes that controllers append to a workload's name for its pods. StatefulSets append the ordinal instead.
 _POD_ENDINGS = {
     "Deployment": f"{_HASH}{_RANDOM}",
     "CronJob": rf"-\d+(-\d+)?{_RANDOM}",
@@ -26,16 +26,16 @@ IF_NAMED_SO = " (if its controller chose that name)"
 
 
 class Made(NamedTuple):
-    """An object that is, or is made of, the *workload* of the input; *words* name it in a sentence."""
+    """An object that is the *workload* or is generated from it. *words* name it in a sentence."""
 
     workload: Key
     words: str
 
 
 class MadeObjects:
-    """The objects of *cluster* that decide what pods run, and the *groups* of these pods, by their names.
+    """A name index of the objects that determine pod specs, and of the pod *groups*.
 
-    ``workloads`` are those of the input, and those that only its pods name.
+    ``workloads`` has those in the input, plus those known only from their pods' owner references.
     """
 
     def __init__(self, cluster: Cluster, groups: Sequence[PodGroup]):
@@ -68,14 +68,18 @@ class MadeObjects:
         self._named[kind, name].append(made)
 
     def _add_hashed(self, kind: str, owner: Key) -> None:
+        """Register an object of *kind* that *owner* generates, and whose name ends in an unknown hash."""
         self._first[kind].setdefault(owner[1], Made(owner, f"the {kind} of {owner[0]} {owner[1]}/{owner[2]}"))
         self._hashed[kind, owner[2]].append(owner)
 
     def objects(self, kind: str, namespace: str, names: Sequence[str]) -> list[Made]:
-        """The objects of *kind* in *namespace*, empty for all, that have one of *names*; without any, one of each."""
+        """List the objects of *kind* in *namespace* (empty for all) with one of *names*.
+
+        Without names, one object per namespace is returned.
+        """
         if not names:
             first = self._first[kind]
-            return [first[own] for own in ([namespace] if namespace else first) if own in first]
+            return [first[candidate] for candidate in ([namespace] if namespace else first) if candidate in first]
         named = (made for name in names for made in self._with_name(kind, name))
         return [made for made in named if namespace in ("", made.workload[1])]
 
@@ -86,19 +90,19 @@ class MadeObjects:
             yield Made(owner, f"{kind} {owner[1]}/{name}{IF_NAMED_SO}")
 
     def pods(self, namespace: str, name: str) -> Iterator[tuple[PodGroup, str]]:
-        """The groups in *namespace*, empty for all, that have or will have a pod with *name*, and words for that."""
+        """Yield (group, phrase) for the groups in *namespace* (empty for all) that may have a pod called *name*."""
         groups = dict.fromkeys(self._of_pod.get(name, ()), "")
         for start in (name[: dash.start()] for dash in re.finditer("-", name)):
             for group in self._of_workload.get(start, ()):
                 workload = self._workloads.get(group.workload)
                 if workload and may_have_pod(workload, name):
-                    groups.setdefault(group, IF_NAMED_SO * (workload.kind != "StatefulSet"))
-        own = ((group, doubt) for group, doubt in groups.items() if namespace in ("", group.namespace))
-        return ((group, f"pod {group.namespace}/{name}{doubt}") for group, doubt in own)
+                    groups.setdefault(group, "" if workload.kind == "StatefulSet" else IF_NAMED_SO)
+        in_scope = ((group, caveat) for group, caveat in groups.items() if namespace in ("", group.namespace))
+        return ((group, f"pod {group.namespace}/{name}{caveat}") for group, caveat in in_scope)
 
 
 def may_have_pod(workload: Workload, name: str) -> bool:
-    """Whether a pod of *workload* that the input does not show may have *name*."""
+    """Return True if *workload* may have a pod called *name* that the input does not show."""
     if not name.startswith(workload.name):
         return False
     ending = name.removeprefix(workload.name)
@@ -109,5 +113,5 @@ def may_have_pod(workload: Workload, name: str) -> bool:
 
 
 def _is_changed(workload: Workload) -> bool:
-    """Whether a manifest gives the *workload* of a snapshot another template."""
+    """Return True if a manifest changes the template of this live workload."""
     return bool(workload.live and workload.live.template is not workload.template)

@@ -1,4 +1,4 @@
-"""The pods of each workload as a review of security sees them: account, token, Secrets, host access and nodes."""
+"""Group the pods of each workload by their security traits: ServiceAccount, token, Secrets, host access and nodes."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -27,20 +27,20 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.rbac import ACCOUNT, Key, Subject
 
 Object = Mapping[str, Any]
-Claimed = tuple[tuple[str, NodeFolder], ...]  # folders of the node behind claims, by the names of their mounts
+Claimed = tuple[tuple[str, NodeFolder], ...]  # (volume name, host folder) for the PVCs of a pod
 SYSTEM_NAMESPACE = "kube-system"
 # Labels that the add-on managers of GKE, AKS, EKS, K3s and RKE2 put on what they install.
 SHIPPED_LABELS = (
     *("addonmanager.kubernetes.io/mode", "kubernetes.io/cluster-service", "kubernetes.azure.com/managedby"),
     *("eks.amazonaws.com/component", "svccontroller.k3s.cattle.io/svcname", "kubernetes.io/bootstrapping"),
 )
-# K3s marks the user's own manifests and charts as it marks those that it ships, so that only their names tell.
+# K3s labels the user's manifests and charts like its own, so only the names identify its components.
 SHIPPED_NAMES = (
     *("coredns", "kube-dns", "kube-proxy", "local-path-provisioner", "metrics-server", "traefik", "kindnet"),
     *("aws-node", "konnectivity-agent", "helm-install-traefik", "helm-install-traefik-crd"),
 )
 SHIPPED_PREFIXES = ("rke2-", "helm-install-rke2-", "svclb-")
-# Static pods, whose names end with that of their node.
+# Static pods, whose names end with the node name.
 STATIC_PREFIXES = (
     *("etcd-", "kube-apiserver-", "kube-controller-manager-", "kube-scheduler-", "kube-proxy-"),
     "cloud-controller-manager-",
@@ -48,7 +48,7 @@ STATIC_PREFIXES = (
 
 
 class Place(NamedTuple):
-    """The field at *path* of the object with *key*."""
+    """A field, identified by the *key* of its object and its *path* in it."""
 
     key: Key
     path: FieldPath = ()
@@ -56,10 +56,10 @@ class Place(NamedTuple):
 
 @dataclass(kw_only=True, eq=False)
 class PodGroup:
-    """Alike pods of one *workload*, which is a bare pod's own key; *source* is the object that has their *template*.
+    """Pods of one *workload* (or a bare pod) with the same security traits. *source* has their *template*.
 
-    *nodes* has the nodes that they run on, each with whether a snapshot says so; *pods* their names.
-    *account* is None for static pods. *is_shipped* says that they are a component of Kubernetes or its distribution.
+    *nodes* maps their node names to whether a snapshot shows them there, and *pods* lists their names. *account* is
+    None for static pods. *is_shipped* marks components of Kubernetes or its distribution.
     """
 
     workload: Key
@@ -83,55 +83,57 @@ class PodGroup:
 
     @property
     def spec_path(self) -> tuple[str, ...]:
-        """Where ``source`` has the spec of the pods."""
+        """The path of the pod spec in ``source``."""
         return *template_path(self.source[0]), "spec"
 
     @property
     def token_places(self) -> tuple[Place, ...]:
-        """What gives the pods their token: their spec, and their account."""
-        own = (Place(self.source, (*self.spec_path, "serviceAccountName")), Place(self.workload))
-        return (*own, Place((ACCOUNT, self.namespace, self.account.name))) if self.account else own
+        """The fields and objects that give the pods their token: the pod spec, the workload and the ServiceAccount."""
+        places = (Place(self.source, (*self.spec_path, "serviceAccountName")), Place(self.workload))
+        return (*places, Place((ACCOUNT, self.namespace, self.account.name))) if self.account else places
 
     @property
     def traits(self) -> tuple[object, ...]:
-        """What decides where a path from or through these pods leads."""
+        """The properties that determine escalation paths from or through these pods."""
         return self.account, self.has_token, self.secrets, self.access and self.access.how
 
     @property
     def node_rules(self) -> tuple[object, ...]:
-        """What decides which nodes these pods may have."""
+        """The fields that determine which nodes these pods can run on."""
         template = self.template
         selector = tuple(sorted(template.node_selector.items()))
         return template.node_name, selector, template.node_affinity, template.tolerations, template.pod_affinity
 
     def is_like(self, other: "PodGroup") -> bool:
-        """Whether *other* has the same traits and the same containers."""
+        """Return True if *other* has the same traits and container names."""
         mine, others = (
-            [one.name for one in (*t.init_containers, *t.containers)] for t in (self.template, other.template)
+            [container.name for container in (*template.init_containers, *template.containers)]
+            for template in (self.template, other.template)
         )
         return self.traits == other.traits and mine == others
 
 
 def pod_groups(state: ClusterState, accounts: Mapping[Key, Object]) -> list[PodGroup]:
-    """A group for the template of each workload, and more for pods that differ from it, as after an injection.
+    """Build one group per workload template, and more for pods that differ from it, as after sidecar injection.
 
-    *accounts* are the ServiceAccounts of the input by their keys.
+    *accounts* are the ServiceAccount objects of the input, by key.
     """
     known = {workload.full_key: workload for workload in state.cluster.workloads}
     groups: dict[Key, list[PodGroup]] = {}
     folders = _node_folders(state.storage)
 
-    def group_of(workload: Key, source: Key, template: PodTemplate, claimed: Claimed) -> PodGroup:
+    def find_or_add_group(workload: Key, source: Key, template: PodTemplate, claimed: Claimed) -> PodGroup:
         labels = known[workload].labels if workload in known else {}
         new = _group(workload, source, template, labels=labels, accounts=accounts, claimed=claimed)
         others = groups.setdefault(workload, [])
         same = next((other for other in others if other.is_like(new)), None)
-        others += [] if same else [new]
+        if not same:
+            others.append(new)
         return same or new
 
     for key, workload in known.items():
         if workload.owner_key not in known and not workload.finished:
-            group_of(key, key, workload.template, _claimed(workload.template, "", folders))
+            find_or_add_group(key, key, workload.template, _claimed(workload.template, "", folders))
     alike: dict[object, PodGroup] = {}
     for workload_key, name, template, node, is_real in active_pods(state):
         spec = template.manifest.get("spec") or {}
@@ -139,7 +141,9 @@ def pod_groups(state: ClusterState, accounts: Mapping[Key, Object]) -> list[PodG
         shape = (workload_key, *revision, spec.get("serviceAccountName"), len(spec), len(template.containers))
         claimed = _claimed(template, name, folders)
         if (shape, claimed) not in alike:
-            alike[shape, claimed] = group_of(workload_key, ("Pod", template.namespace, name), template, claimed)
+            alike[shape, claimed] = find_or_add_group(
+                workload_key, ("Pod", template.namespace, name), template, claimed
+            )
         group = alike[shape, claimed]
         group.pods.append(name)
         if node:
@@ -148,7 +152,10 @@ def pod_groups(state: ClusterState, accounts: Mapping[Key, Object]) -> list[PodG
 
 
 def active_pods(state: ClusterState) -> Iterator[tuple[Key, str, PodTemplate, str, bool]]:
-    """Workload, name, template and node of each pod, and whether a snapshot has it there."""
+    """Yield (workload, name, template, node name, whether a snapshot shows it there) for each active pod.
+
+    The node name is empty for a Pending pod.
+    """
     rows, chosen = np.flatnonzero(state.pod_active), {pod.key for pod in state.cluster.pods if pod.placed}
     columns = rows, roots(state)[rows], state.pod_template[rows], state.pod_node[rows], state.pod_origin[rows]
     for row, root, template_row, node, origin in zip(*(column.tolist() for column in columns), strict=True):
@@ -159,34 +166,35 @@ def active_pods(state: ClusterState) -> Iterator[tuple[Key, str, PodTemplate, st
 
 
 def _node_folders(storage: Storage) -> dict[str, list[NodeFolder]]:
-    """The folders of nodes behind claims, by their keys; for one that is not bound, all that it may get."""
+    """Map each PVC key to the sensitive host folders behind it. An unbound PVC gets all that it could bind."""
     free = defaultdict[str | None, list[Volume]](list)
     for volume in storage.unclaimed.values():
-        free[volume.storage_class] += [volume] * is_sensitive(_folder_of(volume))
+        if is_sensitive(_folder_of(volume)):
+            free[volume.storage_class].append(volume)
 
-    def volumes_of(claim: Claim) -> Sequence[Volume]:
+    def candidate_volumes(claim: Claim) -> Sequence[Volume]:
         if claim.volume:
             return [storage.volumes[claim.volume]] if claim.volume in storage.volumes else []
         return storage.volumes_of(claim.key) or free[claim.storage_class or ""]
 
     folders = defaultdict[str, list[NodeFolder]](list)
     for key, claim in storage.claims.items():
-        for volume in (volume for volume in volumes_of(claim) if is_sensitive(_folder_of(volume))):
+        for volume in (volume for volume in candidate_volumes(claim) if is_sensitive(_folder_of(volume))):
             folders[key].append(NodeFolder(_folder_of(volume), claim.name, volume.name))
     return dict(folders)
 
 
 def _folder_of(volume: Volume) -> str:
-    """The path of a hostPath or local *volume*; empty for others."""
+    """Return the host path of a hostPath or local PV, and an empty string for other types."""
     return str((volume.spec.get("hostPath") or volume.spec.get("local") or {}).get("path") or "")
 
 
 def _claimed(template: PodTemplate, pod: str, folders: Mapping[str, list[NodeFolder]]) -> Claimed:
-    """The *folders* behind the claims of *pod*, also those of a StatefulSet's templates and of ephemeral volumes."""
+    """Return the host *folders* behind the PVCs of *pod*, including StatefulSet and ephemeral volume claims."""
     if not folders:
         return ()
     spec = template.manifest.get("spec") or {}
-    written = {one.get("name"): one.get("persistentVolumeClaim") or {} for one in spec.get("volumes") or ()}
+    written = {volume.get("name"): volume.get("persistentVolumeClaim") or {} for volume in spec.get("volumes") or ()}
     mounts = (mount for _, container in lasting_containers(spec) for mount in container.get("volumeMounts") or ())
     return tuple(
         (name, folder)
@@ -220,17 +228,17 @@ def _group(
 
 
 def _has_token(spec: Object, account: Object) -> bool:
-    """Whether a pod gets a token for the API server: the pod's own field holds before that of its *account*.
+    """Return True if the pod gets an API server token. Its own automount setting overrides that of its *account*.
 
-    Source: shouldAutomount in kubernetes plugin/pkg/admission/serviceaccount/admission.go. A projected token for
-    another audience, such as that of a cloud or a mesh, is none.
+    A projected token for another audience, such as a cloud or a mesh, does not count. Source: shouldAutomount in
+    kubernetes plugin/pkg/admission/serviceaccount/admission.go.
     """
     tokens = (source["serviceAccountToken"] for source in _projections(spec) if "serviceAccountToken" in source)
     audiences = ((token or {}).get("audience") or "" for token in tokens)
     if any(not audience or "kubernetes.default" in audience for audience in audiences):
         return True
-    stated = (one.get("automountServiceAccountToken") for one in (spec, account))
-    return bool(next((value for value in stated if value is not None), True))
+    settings = (obj.get("automountServiceAccountToken") for obj in (spec, account))
+    return bool(next((value for value in settings if value is not None), True))
 
 
 def _projections(spec: Object) -> Iterator[Object]:
@@ -239,20 +247,21 @@ def _projections(spec: Object) -> Iterator[Object]:
 
 
 def _secrets(spec: Object) -> Iterator[str]:
-    """The names of the Secrets in the volumes and the environment of a pod."""
+    """Yield the names of the Secrets that a pod mounts or has in its environment."""
     references = [source.get("secret") for source in (*(spec.get("volumes") or ()), *_projections(spec))]
     for _, container in lasting_containers(spec):
         references += [source.get("secretRef") for source in container.get("envFrom") or ()]
-        references += [(one.get("valueFrom") or {}).get("secretKeyRef") for one in container.get("env") or ()]
-    return (str(one.get("secretName") or one.get("name")) for one in references if one)
+        references += [(variable.get("valueFrom") or {}).get("secretKeyRef") for variable in container.get("env") or ()]
+    return (str(reference.get("secretName") or reference.get("name")) for reference in references if reference)
 
 
 def _is_shipped(workload: Key, template: PodTemplate, labels: Mapping[str, str]) -> bool:
-    """Whether Kubernetes or its distribution installs *workload*, as far as namespace, labels and name tell."""
+    """Return True if Kubernetes or its distribution installs *workload*, judging by namespace, labels and name."""
     kind, namespace, name = workload
     if namespace != SYSTEM_NAMESPACE:
         return namespace.startswith("openshift-")
-    is_file = kind == "Pod" and template.labels.get("tier") == "control-plane"  # as kubeadm writes a static pod
-    prefixes = SHIPPED_PREFIXES + STATIC_PREFIXES * (is_file or MIRROR in template.annotations)
+    is_kubeadm_manifest = kind == "Pod" and template.labels.get("tier") == "control-plane"
+    is_static = is_kubeadm_manifest or MIRROR in template.annotations
+    prefixes = (*SHIPPED_PREFIXES, *STATIC_PREFIXES) if is_static else SHIPPED_PREFIXES
     is_labelled = any(label in labels or label in template.labels for label in SHIPPED_LABELS)
     return is_labelled or name in SHIPPED_NAMES or name.startswith(prefixes)

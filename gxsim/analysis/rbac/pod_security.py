@@ -1,4 +1,4 @@
-"""The checks of the Pod Security Standards that the pods of each workload fail, and which of them refuse new pods."""
+"""Find the Pod Security Standards checks that each workload fails, and which of them reject new pods."""
 
 from collections.abc import Iterable
 from typing import NamedTuple
@@ -13,7 +13,7 @@ from gxsim.model.k8s.rbac import Key
 
 
 class Failed(NamedTuple):
-    """A *violation* by the pods of *group*; it *is_refused* where their namespace enforces the check."""
+    """A *violation* by the pods of *group*. It *is_rejected* if their namespace enforces the check."""
 
     group: PodGroup
     violation: PodViolation
@@ -26,19 +26,19 @@ class Failed(NamedTuple):
 
 
 def failures_by_workload(cluster: Cluster, groups: Iterable[PodGroup], server_minor: int) -> list[list[Failed]]:
-    """The checks that the pods of each workload fail, each once; only those of its first group can be refused.
+    """List the distinct failed checks of each workload that has any. Only its first pod group can be rejected.
 
-    Baseline is judged by itself, as restricted has stricter checks in place of some of its own.
+    Baseline is evaluated separately, because restricted replaces some of its checks with stricter ones.
     """
     workloads: dict[Key, dict[str, Failed]] = {}
     for group in groups:
         is_first, failures = group.workload not in workloads, workloads.setdefault(group.workload, {})
-        if is_first and group.account:  # a kubelet starts static pods without admission
+        if is_first and group.account:  # static pods bypass admission
             shown = cluster.pod_security.get(group.namespace, NOTHING_SHOWN)
-            refusing = remaining_violations(
+            enforced = remaining_violations(
                 group.template, enforced_in(cluster, group.namespace), shown, group.workload
             )
-            failures |= {violation.reason: Failed(group, violation, True) for violation in refusing}
+            failures |= {violation.reason: Failed(group, violation, True) for violation in enforced}
         for level in (BASELINE, RESTRICTED):
             for violation in Standard(level).violations(group.template.manifest, server_minor):
                 failures.setdefault(violation.reason, Failed(group, violation, False))

@@ -1,4 +1,4 @@
-"""The powers that a subject has after a change and did not have before, also by what a scenario applies."""
+"""Find the risky permissions that a subject gains through a change, or through manifests that a Scenario applies."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -17,16 +17,16 @@ NO_PATHS = "a run does not check privilege escalation; use gxsim diff"
 
 
 def new_holdings(before: Iterable[Grant], after: Iterable[Grant]) -> list[Holding]:
-    """The powers of the grants *after* a change that those *before* it did not give, the worst first."""
+    """List the privileges that the grants *after* a change give and those *before* it did not, worst first."""
     known = Holder(before).holdings()
     return [holding for holding in Holder(after).holdings() if not _was_held(holding, known)]
 
 
 def _was_held(holding: Holding, known: Iterable[Holding]) -> bool:
-    """Whether the *known* holdings gave the power of *holding* in its namespace and for all its names."""
+    """Return True if the *known* holdings already gave this privilege in its namespace and for all its names."""
     wanted = holding.grant
-    same = (one for one in known if one.power in (holding.power, EVERYTHING))
-    rules = [one.grant.rule for one in same if one.grant.namespace in ("", wanted.namespace)]
+    same = (other for other in known if other.power in (holding.power, EVERYTHING))
+    rules = [other.grant.rule for other in same if other.grant.namespace in ("", wanted.namespace)]
     if holding.power is WILDCARD:
         return all(any(rule.allows(request) for rule in rules) for request in requests_of(wanted))
     names = {name for rule in rules for name in rule.resource_names}
@@ -35,7 +35,7 @@ def _was_held(holding: Holding, known: Iterable[Holding]) -> bool:
 
 
 def requests_of(grant: Grant) -> Iterator[Request]:
-    """The requests that *grant* names; a wildcard stays one, which only another wildcard allows."""
+    """Yield every request that the rule of *grant* lists. A wildcard is kept, so only another wildcard allows it."""
     rule = grant.rule
     yield from (Request(verb=verb, url=url) for verb, url in product(rule.verbs, rule.urls))
     for verb, group, full, name in product(rule.verbs, rule.api_groups, rule.resources, rule.resource_names or [""]):
@@ -46,14 +46,14 @@ def requests_of(grant: Grant) -> Iterator[Request]:
 
 
 def with_applied_powers(cluster: Cluster, notes: Sequence[Note]) -> tuple[Note, ...]:
-    """*notes*, in which those on a role or binding that a scenario applies to *cluster* say what powers it adds."""
+    """Rewrite the *notes* on roles and bindings that a Scenario applies, to say which privileges they add."""
     objects, before = cluster.access_objects, permissions_of(cluster)
     added = defaultdict[tuple[str, str], list[str]](list)
     for applied in (later.access_objects for later in cluster.later_manifests.values() if later.access_objects):
         objects += applied
         after = permissions_of(replace(cluster, access_objects=objects))
         for cause, sentence in _added_powers(before, after):
-            for subject in {str(cause), f"{cause.kind} {cause.name}"}:  # its manifest may have no namespace
+            for subject in {str(cause), f"{cause.kind} {cause.name}"}:  # the manifest may lack a namespace
                 added[cause.source, subject].append(sentence)
         before = after
     return tuple(
@@ -65,8 +65,8 @@ def with_applied_powers(cluster: Cluster, notes: Sequence[Note]) -> tuple[Note, 
 
 
 def _added_powers(before: Permissions, after: Permissions) -> Iterator[tuple[Named, str]]:
-    """A sentence on each new power, after the binding or role that brings it."""
-    bound = {(binding.full_key, binding.role_key, one) for binding in before.bindings for one in binding.subjects}
+    """Yield (the responsible binding or role, a sentence) for each new privilege."""
+    bound = {(binding.full_key, binding.role_key, named) for binding in before.bindings for named in binding.subjects}
 
     def cause(holding: Holding) -> Named:
         grant, binding = holding.grant, holding.grant.binding

@@ -1,4 +1,4 @@
-"""The permissions that give more than they say, and which of them a subject has, where, and by which rule.
+"""Define the RBAC permissions that allow privilege escalation, and find which of them a subject holds.
 
 Source: kubernetes.io/docs/concepts/security/rbac-good-practices, "Least privilege" and "Privilege escalation risks".
 """
@@ -33,15 +33,15 @@ from gxsim.util.units import listed
 
 RBAC, CERTIFICATES, ADMISSION = "rbac.authorization.k8s.io", "certificates.k8s.io", "admissionregistration.k8s.io"
 CREATE, CHANGE, READ = ("create",), ("update", "patch"), ("get", "list", "watch")
-CONNECT = ("create", "get")  # a WebSocket begins with GET
+CONNECT = ("create", "get")  # a WebSocket connection starts with GET
 CLIENT_SIGNERS = ("kubernetes.io/kube-apiserver-client", "kubernetes.io/*")
-# The beginnings of the names of bindings, users and groups of Kubernetes and its distributions.
+# Name prefixes of the bindings, users and groups of Kubernetes and its distributions.
 SHIPPED = ("system:", "kubeadm:", "eks:", "k3s-", "rke2-", "kube-apiserver", "gce:", "aks-")
 SHIPPED_ADMINS = ("helm-kube-system-",)  # the Jobs that install the charts of K3s and RKE2 are cluster-admin
 
 
 class Action(NamedTuple):
-    """Any of *verbs* on a *resource*; a RoleBinding cannot allow what *is_of_cluster*."""
+    """Any of *verbs* on a *resource*. If it *is_cluster_scoped*, a RoleBinding cannot allow it."""
 
     verbs: tuple[str, ...]
     group: str
@@ -50,7 +50,7 @@ class Action(NamedTuple):
 
 
 class Power(NamedTuple):
-    """What a subject can do, in *words* that follow "may", if it has any of *actions*."""
+    """A risky capability that any of *actions* gives. *words* describe it after "can"."""
 
     name: str
     words: str
@@ -58,14 +58,14 @@ class Power(NamedTuple):
 
 
 class Holding(NamedTuple):
-    """A *power* that a *grant* gives."""
+    """A *privilege* that a subject holds through a *grant*."""
 
     power: Power
     grant: Grant
 
 
-# Workloads whose template can be changed, by their kinds; that of a Job cannot (validatePodTemplateUpdate in
-# kubernetes pkg/apis/batch/validation).
+# By kind, the workloads whose pod template is mutable. That of a Job is not (validatePodTemplateUpdate in kubernetes
+# pkg/apis/batch/validation).
 CHANGED = {
     "Deployment": Action(CHANGE, "apps", "deployments"),
     "StatefulSet": Action(CHANGE, "apps", "statefulsets"),
@@ -78,22 +78,22 @@ _CREATED = (Action(CREATE, "", "pods"), Action(CREATE, "batch", "jobs"))
 MUTATE = Action(CREATE + CHANGE, ADMISSION, "mutatingwebhookconfigurations", True)
 AS_USER, AS_GROUP = (Action(("impersonate",), "", resource, True) for resource in ("users", "groups"))
 AS_ACCOUNT = Action(("impersonate",), "", "serviceaccounts")
-# By the kinds of RBAC.
+# Keyed by RBAC kind.
 CREATE_RBAC, CHANGE_RBAC = (
     {kind: Action(verbs, RBAC, f"{kind.lower()}s", kind.startswith("Cluster")) for kind in RBAC_KINDS}
     for verbs in (CREATE, CHANGE)
 )
 ESCALATE_ROLES = {kind: CREATE_RBAC[kind]._replace(verbs=("escalate",)) for kind in ROLE_KINDS}
 BIND_ROLES = {kind: Action(("bind",), RBAC, f"{kind.lower()}s") for kind in ROLE_KINDS}
-# What a power needs beside it to lead anywhere.
+# Actions that lead somewhere only in combination with a privilege.
 CREATE_SECRETS, CREATE_CLAIMS = Action(CREATE, "", "secrets"), Action(CREATE, "", "persistentvolumeclaims")
 CREATE_ACCOUNTS = Action(CREATE, "", "serviceaccounts")
 DELETE_SECRETS = Action(("delete",), "", "secrets")
-# The data of a ControllerRevision cannot be changed (ValidateControllerRevisionUpdate), but another can take its place:
-# a StatefulSet makes pods of the one that its status names (ApplyRevision, newVersionedStatefulSetPod).
+# The data of a ControllerRevision is immutable (ValidateControllerRevisionUpdate), but another one can replace it: a
+# StatefulSet creates pods from the revision that its status names (ApplyRevision, newVersionedStatefulSetPod).
 CREATE_REVISIONS, DELETE_REVISIONS = (Action((verb,), "apps", "controllerrevisions") for verb in ("create", "delete"))
 NAME_REVISION = Action(CHANGE, "apps", "statefulsets/status")
-SEE_SECRETS = Action((*READ, "patch"), "", "secrets")  # the answer to a patch is the whole object
+SEE_SECRETS = Action((*READ, "patch"), "", "secrets")  # the response to a patch is the whole object
 REQUEST_CERTIFICATES = Action(CREATE, CERTIFICATES, "certificatesigningrequests", True)
 SIGN_FOR_CLIENTS = Action(("approve",), CERTIFICATES, "signers", True)
 
@@ -109,7 +109,9 @@ APPROVE = Power(
 TOKENS = Power("tokens", "create ServiceAccount tokens", (Action(CREATE, "", "serviceaccounts/token"),))
 NODE_PROXY = Power("nodes/proxy", "run commands through kubelets", (Action(CONNECT, "", "nodes/proxy", True),))
 CREATE_PODS = Power(
-    "create-pods", "create pods or workloads", (*_CREATED, *(one._replace(verbs=CREATE) for one in CHANGED.values()))
+    "create-pods",
+    "create pods or workloads",
+    (*_CREATED, *(action._replace(verbs=CREATE) for action in CHANGED.values())),
 )
 CHANGE_PODS = Power("change-workloads", "change workloads", tuple(CHANGED.values()))
 EXEC = Power(
@@ -117,7 +119,7 @@ EXEC = Power(
     "exec into or change pods",
     (
         *(Action(CONNECT, "", resource) for resource in ("pods/exec", "pods/attach")),
-        *(Action(CHANGE, "", resource) for resource in ("pods/ephemeralcontainers", "pods")),  # a pod's image
+        *(Action(CHANGE, "", resource) for resource in ("pods/ephemeralcontainers", "pods")),  # can change the image
     ),
 )
 SECRETS = Power("secrets", "read Secrets", (Action(READ, "", "secrets"),))
@@ -127,13 +129,13 @@ WEBHOOKS = Power(
 VOLUMES = Power("volumes", "create PersistentVolumes", (Action(CREATE, "", "persistentvolumes", True),))
 LABELS = Power("namespaces", "relabel namespaces", (Action(CHANGE, "", "namespaces"),))
 WILDCARD = Power("wildcard", "use a wildcard", ())
-# The worst first.
+# Worst first.
 POWERS = (
     *(EVERYTHING, ESCALATE, BIND, IMPERSONATE, APPROVE, TOKENS, NODE_PROXY, CREATE_PODS, CHANGE_PODS, EXEC, SECRETS),
     *(WEBHOOKS, VOLUMES, LABELS, WILDCARD),
 )
 _ACTIONS = (
-    *(action for power in POWERS for action in power.actions),
+    *(action for privilege in POWERS for action in privilege.actions),
     *(*CREATE_RBAC.values(), *CHANGE_RBAC.values()),
     *(CREATE_SECRETS, DELETE_SECRETS, SEE_SECRETS, CREATE_CLAIMS, REQUEST_CERTIFICATES, SIGN_FOR_CLIENTS),
     *(CREATE_ACCOUNTS, CREATE_REVISIONS, DELETE_REVISIONS, NAME_REVISION),
@@ -141,7 +143,7 @@ _ACTIONS = (
 
 
 class Holder:
-    """The *grants* of one subject, by the actions that they allow."""
+    """The *grants* of one subject, indexed by the actions that they allow."""
 
     def __init__(self, grants: Iterable[Grant]):
         self.grants = list(grants)
@@ -153,63 +155,71 @@ class Holder:
                     self._by_action[action].append(grant)
 
     def _may_apply(self, grant: Grant, action: Action) -> bool:
-        """Whether an object that *grant* names can be created by server-side apply, which is a patch with its name.
+        """Return True if an object that *grant* names can be created by server-side apply, which is a patch by name.
 
         Source: kubernetes.io/docs/reference/access-authn-authz/rbac, "Referring to resources".
         """
         request = Request(verb="patch", group=action.group, resource=action.resource)
         patches = [replace(request, name=name) for name in grant.rule.resource_names]
-        near = (other for other in self.grants if not grant.namespace or other.namespace in ("", grant.namespace))
-        return any(other.rule.allows(patch) for other in near for patch in patches)
+        in_scope = (other for other in self.grants if not grant.namespace or other.namespace in ("", grant.namespace))
+        return any(other.rule.allows(patch) for other in in_scope for patch in patches)
 
     def may(self, *actions: Action) -> list[Grant]:
-        """The grants that allow any of *actions*, for some names at least."""
+        """List the grants that allow any of *actions*, at least for some resourceNames."""
         return [*{id(grant): grant for action in actions for grant in self._by_action.get(action, ())}.values()]
 
     def approvals(self) -> list[tuple[Grant, ...]]:
-        """Each pair of grants that allows to approve a client certificate."""
+        """List the pairs of grants that together allow approving a client certificate."""
         return [grants for _, grants in together(self.may(*APPROVE.actions), self.signers())]
 
     def signers(self) -> list[Grant]:
-        """The grants that allow to approve for the signer of client certificates."""
+        """List the grants that allow approval for the client certificate signer."""
         return [grant for grant in self.may(SIGN_FOR_CLIENTS) if covers(grant, CLIENT_SIGNERS)]
 
     def holdings(self) -> list[Holding]:
-        """Its powers, the worst first, without those in a scope where it may do everything.
+        """List the subject's privileges, worst first, omitting those implied by full access in the same scope.
 
-        To read Secrets by their names is what the source recommends, and no power.
+        Reading Secrets by resourceName is recommended practice, and does not count.
         """
         everywhere = {grant.namespace for grant in self.may(*EVERYTHING.actions)}
         holdings = []
-        for power in POWERS:
-            grants = [one for one in self.grants if _has_wildcard(one.rule)] if power is WILDCARD else None
-            for grant in self.may(*power.actions) if grants is None else grants:
-                is_implied = power is not EVERYTHING and not everywhere.isdisjoint(("", grant.namespace))
-                is_idle = (power is SECRETS and grant.rule.resource_names) or (power is APPROVE and not self.signers())
-                holdings += [] if is_implied or is_idle else [Holding(power, grant)]
+        for privilege in POWERS:
+            if privilege is WILDCARD:
+                grants = [grant for grant in self.grants if _has_wildcard(grant.rule)]
+            else:
+                grants = self.may(*privilege.actions)
+            for grant in grants:
+                is_implied = privilege is not EVERYTHING and not everywhere.isdisjoint(("", grant.namespace))
+                is_named_secret = privilege is SECRETS and grant.rule.resource_names
+                lacks_signer = privilege is APPROVE and not self.signers()
+                if not (is_implied or is_named_secret or lacks_signer):
+                    holdings.append(Holding(privilege, grant))
         return holdings
 
 
 class Holders:
-    """Several subjects whose credentials one caller has; each of its requests is made as one of them.
+    """The grants of several subjects whose credentials one caller has. Each request is made as one of them.
 
-    Only the grants count of which *is_kept* holds.
+    Only grants for which *is_kept* returns True count.
     """
 
     def __init__(self, holders: Iterable[Holder], is_kept: Callable[[Grant], bool]):
         self._holders, self._is_kept = list(holders), is_kept
 
     def may(self, *actions: Action) -> list[Grant]:
-        """The grants that allow any of *actions* to one of them."""
+        """List the grants that allow any of *actions* to any of the subjects."""
         return [grant for holder in self._holders for grant in holder.may(*actions) if self._is_kept(grant)]
 
     def approvals(self) -> list[tuple[Grant, ...]]:
-        """Each pair of grants that allows one of them to approve a client certificate."""
+        """List the pairs of grants that allow a single subject to approve a client certificate."""
         return [grants for holder in self._holders for grants in holder.approvals() if all(map(self._is_kept, grants))]
 
 
 def together(*choices: Iterable[Grant]) -> Iterator[tuple[str, tuple[Grant, ...]]]:
-    """Each way to take one grant of all *choices* that hold in one namespace, with it; empty: in all."""
+    """Yield each combination of one grant per choice that applies in a common namespace, with that namespace.
+
+    The namespace is empty if all the grants are cluster-wide.
+    """
     for grants in product(*choices):
         namespaces = {grant.namespace for grant in grants} - {""}
         if len(namespaces) < 2:
@@ -217,24 +227,24 @@ def together(*choices: Iterable[Grant]) -> Iterator[tuple[str, tuple[Grant, ...]
 
 
 def covers(grant: Grant, names: Iterable[str]) -> bool:
-    """Whether *grant* holds for an object with one of *names*."""
+    """Return True if the resourceNames of *grant* allow at least one of *names*."""
     return not grant.rule.resource_names or not set(grant.rule.resource_names).isdisjoint(names)
 
 
 def common_names(grants: Iterable[Grant]) -> set[str] | None:
-    """The names that all *grants* hold for; None where they hold for any."""
+    """Return the resourceNames that all *grants* allow, or None if none is restricted by name."""
     names = [set(grant.rule.resource_names) for grant in grants if grant.rule.resource_names]
     return set.intersection(*names) if names else None
 
 
 def holds_for_cluster(grant: Grant) -> bool:
-    """Whether *grant* holds for objects without a namespace, too."""
+    """Return True if *grant* also applies to cluster-scoped objects."""
     return grant.binding.kind == "ClusterRoleBinding"
 
 
 @lru_cache(maxsize=4096)
 def _named_creations(rule: Rule) -> tuple[Action, ...]:
-    """The actions that create an object, and that *rule* allows only for its names."""
+    """Return the create actions that *rule* allows only for its resourceNames."""
     creations = (action for action in _ACTIONS if action.verbs == CREATE and "/" not in action.resource)
     return tuple(
         action
@@ -247,7 +257,7 @@ def _named_creations(rule: Rule) -> tuple[Action, ...]:
 
 @lru_cache(maxsize=4096)
 def _actions_of(rule: Rule) -> tuple[Action, ...]:
-    """The actions that *rule* allows; a POST that creates an object has no name that a rule could be limited to."""
+    """Return the actions that *rule* allows. A POST has no name, so a rule with resourceNames cannot allow it."""
     name = next(iter(rule.resource_names), "")
 
     def allows(verb: str, action: Action) -> bool:
@@ -265,31 +275,36 @@ def _has_wildcard(rule: Rule) -> bool:
 
 
 def scope_of(holdings: Iterable[Holding]) -> str:
-    """Where *holdings* of one power hold together: ``in all namespaces``, ``in shop (only web)``."""
+    """Describe the combined scope of *holdings* of one privilege, such as ``in shop (only web)``."""
     holdings = list(holdings)
-    power, grants = holdings[0].power, [holding.grant for holding in holdings]
+    privilege, grants = holdings[0].power, [holding.grant for holding in holdings]
     grants = [grant for grant in grants if not grant.namespace and not grant.rule.resource_names] or grants
     namespaces = sorted({grant.namespace for grant in grants})
     is_named = all(grant.rule.resource_names for grant in grants)
     names = sorted({name for grant in grants for name in grant.rule.resource_names})
-    in_none = all(action.is_of_cluster for action in power.actions) or power in (LABELS, IMPERSONATE, BIND, ESCALATE)
-    where = f"in {listed(namespaces)}" if namespaces[0] else "" if in_none else "in all namespaces"
+    is_cluster_scoped = all(action.is_of_cluster for action in privilege.actions)
+    if namespaces[0]:
+        where = f"in {listed(namespaces)}"
+    elif is_cluster_scoped or privilege in (LABELS, IMPERSONATE, BIND, ESCALATE):
+        where = ""
+    else:
+        where = "in all namespaces"
     return " ".join(filter(None, (where, f"(only {listed(names, 3)})" if is_named else "")))
 
 
 def phrase_of(holdings: Iterable[Holding]) -> str:
-    """What *holdings* of one power allow, as it follows a subject: ``can read Secrets in shop``."""
+    """Describe *holdings* of one privilege as a predicate, such as ``can read Secrets in shop``."""
     holdings = list(holdings)
-    power, scope = holdings[0].power, scope_of(holdings)
-    if power is EVERYTHING and not all(holding.grant.namespace for holding in holdings):
+    privilege, scope = holdings[0].power, scope_of(holdings)
+    if privilege is EVERYTHING and not all(holding.grant.namespace for holding in holdings):
         return "is cluster-admin"
-    if power is WILDCARD:
+    if privilege is WILDCARD:
         return f"has a wildcard {scope or 'in all namespaces'}: {holdings[0].grant.rule}"
-    return f"can {power.words} {scope}".rstrip()
+    return f"can {privilege.words} {scope}".rstrip()
 
 
 def places_of(grant: Grant) -> tuple[Place, ...]:
-    """The rule of *grant*, unless every cluster has it, and then the subject in its binding."""
+    """Return the location of the rule of *grant* (unless its role is built in), then of the subject in its binding."""
     binding = grant.binding
     role = (*binding.role_key[:2], grant.rule.role or binding.role_name)
     subject = Place(binding.full_key, ("subjects", binding.subjects.index(grant.subject)))
@@ -298,25 +313,32 @@ def places_of(grant: Grant) -> tuple[Place, ...]:
 
 @cache
 def _built_in() -> frozenset[Key]:
-    return frozenset(one.full_key for one in bootstrap_policy())
+    return frozenset(obj.full_key for obj in bootstrap_policy())
 
 
 def is_broad(subject: Subject) -> bool:
-    """Whether *subject* stands for callers that no one chose: any, all with credentials, or all accounts."""
+    """Return True if *subject* stands for arbitrary callers: anonymous, authenticated or all ServiceAccounts.
+
+    The group of all ServiceAccounts in one namespace counts too.
+    """
     if subject.kind != GROUP:
         return subject.user == ANONYMOUS
     return subject.name in (AUTHENTICATED, UNAUTHENTICATED, ACCOUNTS) or subject.name.startswith(f"{ACCOUNTS}:")
 
 
 def makes_account_admin(grant: Grant) -> bool:
-    """Whether *grant* lets a ServiceAccount do everything in the cluster."""
-    is_of_account = grant.subject.kind == ACCOUNT or grant.subject.name.startswith(ACCOUNT_PREFIX)
-    return is_of_account and holds_for_cluster(grant) and EVERYTHING.actions[0] in _actions_of(grant.rule)
+    """Return True if *grant* makes a ServiceAccount cluster-admin."""
+    is_service_account = grant.subject.kind == ACCOUNT or grant.subject.name.startswith(ACCOUNT_PREFIX)
+    return is_service_account and holds_for_cluster(grant) and EVERYTHING.actions[0] in _actions_of(grant.rule)
 
 
 def is_shipped(grant: Grant) -> bool:
-    """Whether Kubernetes or its distribution makes *grant* for a part of itself, as far as the names tell."""
+    """Return True if Kubernetes or its distribution creates *grant* for one of its components, judging by names."""
     subject = grant.subject
-    is_own = subject.namespace == SYSTEM_NAMESPACE or (not subject.namespace and subject.name.startswith(SHIPPED))
+    is_system_subject = subject.namespace == SYSTEM_NAMESPACE or (
+        not subject.namespace and subject.name.startswith(SHIPPED)
+    )
     prefixes = SHIPPED_ADMINS if makes_account_admin(grant) else SHIPPED
-    return (is_own and not is_broad(subject) and grant.binding.name.startswith(prefixes)) or grant.is_built_in
+    return (
+        is_system_subject and not is_broad(subject) and grant.binding.name.startswith(prefixes)
+    ) or grant.is_built_in

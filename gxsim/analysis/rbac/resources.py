@@ -1,4 +1,4 @@
-"""The resources and verbs that a request may name: those of Kubernetes, and those that the input defines or names."""
+"""The resources and verbs that a request can name: built-in ones, and those that the input defines or mentions."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -17,8 +17,8 @@ VERBS = (
 )
 URL_VERBS = ("get", "post", "put", "patch", "delete", "head", "options", ANY)
 
-# Beside KINDS, by group, as kubectl api-resources lists them; with / before those that are in no namespace. Users,
-# groups, uids, userextras and signers exist for authorization only.
+# Resources beyond KINDS, by group, as kubectl api-resources lists them. A leading / marks cluster-scoped ones. Users,
+# groups, uids, userextras and signers exist only for authorization.
 _OTHERS = {
     "": "bindings /componentstatuses endpoints events podtemplates /users /groups",
     "admissionregistration.k8s.io": """/mutatingwebhookconfigurations /validatingwebhookconfigurations
@@ -40,7 +40,7 @@ _OTHERS = {
     "resource.k8s.io": "/deviceclasses resourceclaims resourceclaimtemplates /resourceslices",
     "storage.k8s.io": "/csidrivers /csinodes csistoragecapacities /volumeattachments /volumeattributesclasses",
 }
-_SHORT_NAMES = {  # beside those of TARGETS
+_SHORT_NAMES = {  # in addition to those in TARGETS
     "certificatesigningrequests": ("csr",),
     "componentstatuses": ("cs",),
     "configmaps": ("cm",),
@@ -52,14 +52,14 @@ _SHORT_NAMES = {  # beside those of TARGETS
     "serviceaccounts": ("sa",),
     "volumeattributesclasses": ("vac",),
 }
-# Those that the bootstrap policy does not name (kubernetes pkg/registry/core/rest/storage_core.go).
+# Subresources that the bootstrap policy does not name (kubernetes pkg/registry/core/rest/storage_core.go).
 _SUBRESOURCES = {"pods": ("ephemeralcontainers", "resize", "binding"), "nodes": ("checkpoint",)}
 _OF_ANY = ("status", "scale", "finalizers")
 
 
 @dataclass(frozen=True, slots=True)
 class Resource:
-    """One resource with its other *names*; ``is_served`` is False for one that only rules name."""
+    """An API resource with its alternative *names*. ``is_served`` is False if only RBAC rules mention it."""
 
     plural: str
     group: str = ""
@@ -85,11 +85,11 @@ class _Definition(Fields):
 
 
 def resources_of(objects: Iterable[Written], rules: Sequence[Rule]) -> list[Resource]:
-    """All resources in the order in which a name is looked up: of Kubernetes, defined by *objects*, named by *rules*.
+    """List all resources in lookup order: built in, defined by the CRDs in *objects*, then named by *rules*.
 
-    A rule with several groups does not say which of them has a resource; it counts where nothing else does.
+    A rule with several API groups does not say which has the resource, so it counts only if nothing else does.
     """
-    known = {(one.plural, one.group): one for one in (*_of_kubernetes(), *_defined(objects))}
+    known = {(resource.plural, resource.group): resource for resource in (*_of_kubernetes(), *_defined(objects))}
     for is_certain in (True, False):
         plurals = {plural for plural, _ in known}
         for rule in (
@@ -103,7 +103,7 @@ def resources_of(objects: Iterable[Written], rules: Sequence[Rule]) -> list[Reso
 
 
 def subresources_of(plural: str, rules: Iterable[Rule]) -> list[str]:
-    """The subresources that *plural* may have: those of Kubernetes, and those that *rules* name."""
+    """List the possible subresources of *plural*: the built-in ones, and those that *rules* name."""
     built_in = (rule for role in bootstrap_policy() if isinstance(role, Role) for rule in role.rules)
     named = (resource.partition("/") for rule in (*built_in, *rules) for resource in rule.resources)
     parts = {part for name, _, part in named if part not in ("", ANY) and (name == plural or ANY in (name, plural))}
@@ -112,9 +112,11 @@ def subresources_of(plural: str, rules: Iterable[Rule]) -> list[str]:
 
 @cache
 def _of_kubernetes() -> tuple[Resource, ...]:
-    """Those of Kubernetes; of two with one name, that of the core group comes first."""
+    """Return the built-in resources. Of two with the same name, that of the core group comes first."""
     kinds = [(kind.plural, kind.group, kind.namespaced, TARGETS.get(kind.name, ())) for kind in KINDS.values()]
-    kinds += [(one.lstrip("/"), group, one[0] != "/", ()) for group, text in _OTHERS.items() for one in text.split()]
+    kinds += [
+        (entry.lstrip("/"), group, entry[0] != "/", ()) for group, text in _OTHERS.items() for entry in text.split()
+    ]
     return tuple(
         Resource(plural, group, namespaced, (*_singular(plural), *names, *_SHORT_NAMES.get(plural, ())))
         for plural, group, namespaced, names in kinds
@@ -122,7 +124,7 @@ def _of_kubernetes() -> tuple[Resource, ...]:
 
 
 def _defined(objects: Iterable[Written]) -> Iterator[Resource]:
-    """The resources of CustomResourceDefinitions; one without a readable spec has what its name says."""
+    """Yield the resources that CRDs define. If a spec is unreadable, the plural and group come from its name."""
     for obj, _ in objects:
         if obj["kind"] != "CustomResourceDefinition" or not isinstance(obj.get("metadata"), dict):
             continue
