@@ -1,4 +1,8 @@
-"""The placement regression benchmark: a suite's figures now against those of a baseline, and what got worse."""
+"""``gxsim bench``: measure the placements of a suite, and compare the metrics with a stored baseline.
+
+Metrics depend on neither the machine nor the order of files. Speed is a ratio to a calibration loop, because no two CI
+runners are equally fast.
+"""
 
 import base64
 import json
@@ -54,11 +58,11 @@ from gxsim.util.atomic_write import write_file
 from gxsim.version import VERSION
 
 API_VERSION, KIND = "gxsim/v1alpha1", "BenchBaseline"
-REPEATS, MOST_REPEATED = 5, 1000  # placements of up to so many pods are timed so often; larger ones twice
-LEGIBLE = 300  # placements of more pods are packed in a baseline
-MOST_PLACES_BYTES = 64 << 20  # unpacked: those of a million pods
-QUORUM = "quorum"  # with the name of a group, that of a figure
-INEXACT = 1e-6  # figures are rounded to six digits
+REPEATS, MOST_REPEATED = 5, 1000  # timing repeats for up to this many pods; larger cases run twice
+LEGIBLE = 300  # a baseline compresses placements with more entries
+MOST_PLACES_BYTES = 64 << 20  # decompressed size; enough for a million pods
+QUORUM = "quorum"  # followed by a group's name, it names a metric
+INEXACT = 1e-6  # metrics are rounded to six decimals
 
 BENCH_FIGURES = TableSchema(
     "figures",
@@ -91,15 +95,15 @@ Verdict = Literal["worse", "better", "changed", "same", "new", "gone", "broken",
 WORST_FIRST: tuple[Verdict, ...] = ("broken", "worse", "gone", "accepted", "changed", "better", "new", "holds", "same")
 Amount = Annotated[int, Meta(ge=0, description="a number of at least 0")] | Annotated[float, Meta(ge=0)]
 Nodes = Annotated[str, Meta(pattern=r"^([^, ]+( x[0-9]+)?(, |$))*$", description="nodes such as 'a x2, b'")]
-Places = Mapping[str, Counter[str]]  # of pods that are interchangeable: how many run on which node
+Places = Mapping[str, Counter[str]]  # pods per node, by pod or by workload of interchangeable pods
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Measured:
-    """One case: figures by name, quorum tolerance by group, where pods are, and speed (None: not measured).
+    """The measurements of one case: its metrics, quorum tolerance by group, pod placement and speed.
 
-    ``beginning`` says where the pods came from; a baseline does not have it, nor what is ``observed`` for each
-    expectation and object.
+    ``speed`` is None if not measured. ``beginning`` summarises the input, and ``observed`` has the value of each
+    expectation per object. A baseline stores neither of those two.
     """
 
     name: str
@@ -112,21 +116,21 @@ class Measured:
 
     @property
     def all_figures(self) -> dict[str, float]:
-        """``figures``, ``quorum GROUP`` of each group, and ``speed`` if it was measured."""
+        """The metrics, plus ``quorum GROUP`` for each group and ``speed`` if it was measured."""
         quorum = {f"{QUORUM} {group}": nodes for group, nodes in self.quorum.items()}
         return {**self.figures, **quorum, **({} if self.speed is None else {"speed": self.speed})}
 
 
-def direction_and_title(figure: str) -> tuple[str, str]:
-    """Which way one of ``Measured.all_figures`` is better, and what it is in words."""
-    name, _, group = figure.partition(" ")
+def direction_and_title(metric: str) -> tuple[str, str]:
+    """Return the direction in which *metric* improves, and its title."""
+    name, _, group = metric.partition(" ")
     others = {QUORUM: (HIGHER, f"node failures that {group} tolerates"), "speed": (LOWER, "time, in calibration loops")}
-    return {**ALL_FIGURES, **others}.get(name, (NEITHER, figure))
+    return {**ALL_FIGURES, **others}.get(name, (NEITHER, metric))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Finding:
-    """One figure of one case in both runs; ``allowed`` is how much worse it may be."""
+    """The comparison of one metric or expectation of one case. ``allowed`` is the tolerated regression."""
 
     case: str
     figure: str
@@ -139,10 +143,10 @@ class Finding:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BenchAnswer(Answer):
-    """The figures of each case of a suite; with a baseline, ``findings`` compares every figure with it.
+    """The result of ``bench``: the measurements of each case, and their comparison with the baseline.
 
-    They also have the verdicts on what the suite expects, with its ``exceptions`` for these.
-    ``left_out`` are optional cases whose files are not there, each with the first that is missing.
+    ``findings`` also has the verdicts on the suite's expectations. It is None if there is neither a baseline nor an
+    expectation. ``left_out`` maps each skipped optional case to its first missing file.
     """
 
     suite: BenchSuite
@@ -153,50 +157,91 @@ class BenchAnswer(Answer):
 
     @property
     def passed(self) -> bool:
-        """Whether all that is expected holds, and no figure is worse than the baseline by more than is tolerated."""
+        """Whether every expectation holds and no metric regresses by more than its tolerance."""
         return not failed(self.findings or ())
 
     @property
     def notes(self) -> tuple[Note, ...]:
-        """Those of all cases, each once."""
+        """The distinct notes of all cases."""
         return tuple(dict.fromkeys(note for case in self.measured if case.beginning for note in case.beginning.notes))
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        """``figures`` of every case, and with a baseline ``gate``, those that stayed the same included."""
-        figures = BENCH_FIGURES.table(
+        """The table ``figures``, plus ``gate`` if there are comparisons and ``exceptions`` if the suite has any."""
+        metrics = BENCH_FIGURES.table(
             {"case": case.name, **{name: case.figures.get(name) for name in ALL_FIGURES}, "speed": case.speed}
             for case in self.measured
         )
         gate = [] if self.findings is None else [GATE.table(map(asdict, self.findings))]
-        return by_name(*gate, figures, *[self.exceptions] * bool(len(self.exceptions)))
+        exceptions = [self.exceptions] if len(self.exceptions) else []
+        return by_name(*gate, metrics, *exceptions)
 
 
 def bench(
     suite: str | Path, *, baseline: str | Path | None = None, only: Sequence[str] = (), speed: bool = True
 ) -> BenchAnswer:
-    """Place and measure the cases of the file *suite*, all or *only* some, and compare them with those of *baseline*.
+    """Place and measure the cases of a suite, and compare them with a baseline.
 
-    *speed* says whether to measure how long a placement takes. Raises ScenarioError.
+    Parameters
+    ----------
+    suite : str or Path
+        A BenchSuite file.
+    baseline : str or Path, optional
+        A baseline written by ``gxsim bench --update``. Without one, only the suite's expectations are checked.
+    only : sequence of str, optional
+        The names of the cases to measure. By default all are measured.
+    speed : bool, default True
+        Whether to measure how long each placement takes.
+
+    Returns
+    -------
+    BenchResult
+        ``passed``, the metrics of each case in ``measured``, and the tables ``figures`` and ``gate``.
+
+    Raises
+    ------
+    ScenarioError
+        If the suite, the baseline or the files of a case are invalid.
+
+    Examples
+    --------
+    >>> from pathlib import Path
+    >>> _ = Path("suite.yaml").write_text('''
+    ... apiVersion: gxsim/v1alpha1
+    ... kind: BenchSuite
+    ... spec:
+    ...   expect: [pending <= 0]
+    ...   cases: [{name: shop, files: [shop.yaml]}]
+    ... ''')
+    >>> result = gxsim.bench("suite.yaml", speed=False)
+    >>> result.passed
+    True
     """
     before = read_baseline(baseline) if baseline is not None else None
-    read, measured = run_suite(suite, only=items_of(only), speed=speed)
-    findings = compare(read, before, measured) if before is not None else None
-    exceptions = Exceptions([one for one in read.exceptions if fnmatchcase(RULE, one.rule)], Path(suite).parent)
+    parsed_suite, measured = run_suite(suite, only=items_of(only), speed=speed)
+    findings = compare(parsed_suite, before, measured) if before is not None else None
+    exceptions = Exceptions(
+        [exception for exception in parsed_suite.exceptions if fnmatchcase(RULE, exception.rule)], Path(suite).parent
+    )
     if verdicts := [verdict for case in measured for verdict in _verdicts(case, exceptions)]:
         findings = _worst_first([*verdicts, *(findings or ())])
     measured = [
-        replace(one, beginning=one.beginning and one.beginning.with_notes(exceptions.notes)) for one in measured
+        replace(case, beginning=case.beginning and case.beginning.with_notes(exceptions.notes)) for case in measured
     ]
     return BenchAnswer(
-        suite=read, measured=measured, findings=findings, left_out=left_out(read, suite), exceptions=exceptions.table()
+        suite=parsed_suite,
+        measured=measured,
+        findings=findings,
+        left_out=left_out(parsed_suite, suite),
+        exceptions=exceptions.table(),
     )
 
 
 def run_suite(path: str | Path, *, only: Sequence[str] = (), speed: bool = True) -> tuple[BenchSuite, list[Measured]]:
-    """Place and measure the cases of the suite at *path*, all or *only* some; raises ScenarioError.
+    """Place and measure all cases of the suite at *path*, or *only* the named ones.
 
-    An optional case whose files are not there is left out; ``left_out`` says which.
+    Optional cases with missing files are skipped. Raises ScenarioError for invalid input, or an expectation that
+    matches nothing in any case.
     """
     document = read_one(path)
     suite = suite_of(document)
@@ -205,12 +250,12 @@ def run_suite(path: str | Path, *, only: Sequence[str] = (), speed: bool = True)
         raise ScenarioError(str(path), f"there is no case {sorted(unknown)[0]!r}")
     folder = Path(path).parent
     cases = [case for case in suite.cases if not only or case.name in only]
-    there = [case for case in cases if not (case.optional and case.absent(folder))]
+    available = [case for case in cases if not (case.optional and case.absent(folder))]
     with located_cases(document, suite):
-        measured = [measure(case, folder, speed=speed, expect=suite.expectations) for case in there]
+        measured = [measure(case, folder, speed=speed, expect=suite.expectations) for case in available]
     if not suite.cases:
         raise document.error(("spec",), "the field 'cases' is missing; list the cases to measure")
-    for position, expectation in enumerate(suite.expectations if len(there) == len(suite.cases) else ()):
+    for position, expectation in enumerate(suite.expectations if len(available) == len(suite.cases) else ()):
         if not any(case.observed[expectation] for case in measured):
             problem = f"nothing matches {expectation.argument!r}" if expectation.argument else "there is no Service"
             raise document.error(("spec", "expect", position), f"{problem} in any case")
@@ -218,26 +263,29 @@ def run_suite(path: str | Path, *, only: Sequence[str] = (), speed: bool = True)
 
 
 def left_out(suite: BenchSuite, path: str | Path) -> dict[str, str]:
-    """Optional cases of the suite at *path* whose files are not there, each with the first that is missing."""
+    """Map each optional case of the suite at *path* that lacks a file to its first missing file."""
     folder = Path(path).parent
     return {case.name: case.absent(folder) for case in suite.cases if case.optional and case.absent(folder)}
 
 
 def measure(case: BenchCase, folder: Path, *, speed: bool = True, expect: Sequence[Expectation] = ()) -> Measured:
-    """The figures of one case, and what it and its suite *expect*; its speed is that of the placement alone."""
+    """Place one case and measure its metrics, its own expectations and the suite's in *expect*.
+
+    The speed covers the placement only, not loading or measuring.
+    """
     loaded = load_case(case, folder)
     placed = place_case(loaded)
     placement_quality = quality(placed, most_losses=case.losses)
-    on_clock = _on_clock(loaded, case.losses) if case.clock else {}
+    recovery_metrics = _on_clock(loaded, case.losses) if case.clock else {}
     repeats = REPEATS if placement_quality.figures["pods"] <= MOST_REPEATED else 2
     observer = Observer(Losses(Side(placed)), known=placement_quality, most=case.losses)
-    own = [*map(read_expectation, case.expect)]
-    if idle := next((one for one in own if not observer.objects(one)), None):
-        raise BenchCaseError.at(case, "expect", observer.why_no_object(idle))
-    observed = {expectation: observer.observe(expectation) for expectation in (*expect, *own)}
+    case_expectations = [*map(read_expectation, case.expect)]
+    if unmatched := next((expectation for expectation in case_expectations if not observer.objects(expectation)), None):
+        raise BenchCaseError.at(case, "expect", observer.why_no_object(unmatched))
+    observed = {expectation: observer.observe(expectation) for expectation in (*expect, *case_expectations)}
     return Measured(
         name=case.name,
-        figures={**placement_quality.figures, **on_clock, **distance_to_best(placed), **_score(case, observer)},
+        figures={**placement_quality.figures, **recovery_metrics, **distance_to_best(placed), **_score(case, observer)},
         quorum=placement_quality.quorum,
         places=places(placed),
         speed=round(ratio(lambda: place_case(loaded), repeats), 3) if speed else None,
@@ -247,7 +295,7 @@ def measure(case: BenchCase, folder: Path, *, speed: bool = True, expect: Sequen
 
 
 def _score(case: BenchCase, observer: Observer) -> dict[str, float]:
-    """The figure, if *case* asks for it; raises ScenarioError where there is none."""
+    """Return the score metric if *case* asks for it. Raises ScenarioError if the cluster has no score."""
     if not case.score:
         return {}
     if observer.score.percent is None:
@@ -255,14 +303,15 @@ def _score(case: BenchCase, observer: Observer) -> dict[str, float]:
     return {SCORE: round(observer.score.percent, 6)}
 
 
-def _on_clock(case: Case, most: int) -> dict[str, float]:
-    """What single losses leave at the end of an hour, added up over all of them.
+def _on_clock(case: Case, max_failures: int) -> dict[str, float]:
+    """Simulate single node and region failures for an hour, and sum up the damage that remains.
 
-    Services that fail before any loss do not count, as they do not in stored baselines.
+    At most *max_failures* nodes are failed; 0 means the default budget. Services that are down before any failure do
+    not count, to stay comparable with stored baselines.
     """
     sweep = FailureSweep(Start(case), horizon_s=HORIZON_S, warm_up_s=WARM_UP_S)
     state = sweep.start.state
-    largest = losses(state, 1, most or BUDGET.limit(state))  # not the riskiest: stored baselines sum over these
+    largest = losses(state, 1, max_failures or BUDGET.limit(state))  # not the riskiest: stored baselines sum over these
     regions, _ = list_domains(sweep.start, "", with_zones=False)
     failures = [fail_nodes(state, nodes) for nodes in largest] + regions.get(FailureKind.REGION, [])
     damages = list(sweep.map(simulate_damage, failures))
@@ -274,7 +323,7 @@ def _on_clock(case: Case, most: int) -> dict[str, float]:
 
 
 def places(placed: Placed) -> Places:
-    """By pod, or by workload where its pods are interchangeable: how many run on each node."""
+    """Count the pods on each node: per pod for StatefulSets and bare pods, and otherwise per workload."""
     counts: dict[str, Counter[str]] = {}
     for row in placed.pods().rows():
         if row["terminating"]:
@@ -285,12 +334,12 @@ def places(placed: Placed) -> Places:
 
 
 def _text_of_nodes(nodes: Counter[str]) -> str:
-    """``a x2, b``, as baselines have it."""
+    """Format pod counts per node as a baseline stores them, such as ``a x2, b``."""
     return ", ".join(f"{node} x{count}" if count > 1 else node for node, count in sorted(nodes.items()))
 
 
 def _nodes_of_text(nodes: str) -> Counter[str]:
-    """The same from a baseline."""
+    """Parse text such as ``a x2, b`` into pod counts per node."""
     counts: Counter[str] = Counter()
     for part in nodes.split(", ") if nodes else ():
         node, times, count = part.rpartition(" x")
@@ -299,7 +348,7 @@ def _nodes_of_text(nodes: str) -> Counter[str]:
 
 
 def moved(before: Places, now: Places) -> dict[str, int]:
-    """By pod or workload: pods that were there in both runs and run elsewhere."""
+    """Count, per pod or workload, the pods that exist in both runs but are on different nodes."""
     moves = {}
     for key in sorted(before.keys() & now.keys()):
         count = min((before[key] - now[key]).total(), (now[key] - before[key]).total())
@@ -312,7 +361,7 @@ def moved(before: Places, now: Places) -> dict[str, int]:
 
 
 def compare(suite: BenchSuite, before: Mapping[str, Measured], now: Sequence[Measured]) -> list[Finding]:
-    """Every figure of every case in both runs; what is worse stands first."""
+    """Compare every metric of every case with the baseline *before*, and return the results worst first."""
     tolerances = {
         case.name: with_present_names(suite.tolerance) | with_present_names(case.tolerance) for case in suite.cases
     }
@@ -333,23 +382,21 @@ def _worst_first(findings: Sequence[Finding]) -> list[Finding]:
 
 
 def _verdicts(case: Measured, exceptions: Exceptions) -> Iterator[Finding]:
-    """For each expectation that it holds, or each object with which it does not."""
+    """Yield one result for each expectation that holds, and one for each object that violates an expectation."""
     for expectation, observed in case.observed.items():
         ordered, failing = ranked(expectation, observed)
-        for name, one in failing or ordered[:1]:
-            exception = exceptions.accepting(name, RULE) if failing else None
-            until = f"; exception until {exception.last_day}: {exception.reason}" if exception else ""
-            yield Finding(
-                case=case.name,
-                figure=expectation.text,
-                now=one.value if math.isfinite(one.value) else None,
-                verdict="accepted" if exception else "broken" if failing else "holds",
-                detail=f"{name}: {one.text}{until}",
-            )
+        for name, observation in failing or ordered[:1]:
+            verdict: Verdict = "broken" if failing else "holds"
+            detail = f"{name}: {observation.text}"
+            if failing and (exception := exceptions.accepting(name, RULE)):
+                verdict = "accepted"
+                detail += f"; exception until {exception.last_day}: {exception.reason}"
+            value = observation.value if math.isfinite(observation.value) else None
+            yield Finding(case=case.name, figure=expectation.text, now=value, verdict=verdict, detail=detail)
 
 
 def failed(findings: Sequence[Finding]) -> bool:
-    """Whether the gate stays shut: something is broken or worse, or a whole case of the baseline is gone."""
+    """Return True if an expectation is broken, a metric is worse, or a case of the baseline is missing."""
     return any(
         finding.verdict in ("broken", "worse") or (finding.verdict, finding.figure) == ("gone", "case")
         for finding in findings
@@ -359,20 +406,21 @@ def failed(findings: Sequence[Finding]) -> bool:
 def _compare_case(
     before: Measured, now: Measured, tolerance: Mapping[str, float], speed_percent: float
 ) -> list[Finding]:
+    """Compare the metrics, quorum tolerance, placement and speed of one case with its baseline."""
     findings = []
-    for figure, (better, _) in ALL_FIGURES.items():
-        if figure in before.figures and figure in now.figures:
-            pair = (before.figures[figure], now.figures[figure])
-            findings.append(_finding(now.name, figure, *pair, better=better, allowed=tolerance.get(figure, 0.0)))
-        elif figure in now.figures:
-            findings.append(Finding(case=now.name, figure=figure, now=now.figures[figure], verdict="new"))
-        elif figure in before.figures:
-            value, why = before.figures[figure], "no longer measured"
-            findings.append(Finding(case=now.name, figure=figure, before=value, verdict="gone", detail=why))
-    if now.figures.get("pods", 0) < before.figures.get("pods", 0):  # what pods no longer take is no gain
+    for metric, (better, _) in ALL_FIGURES.items():
+        if metric in before.figures and metric in now.figures:
+            pair = (before.figures[metric], now.figures[metric])
+            findings.append(_finding(now.name, metric, *pair, better=better, allowed=tolerance.get(metric, 0.0)))
+        elif metric in now.figures:
+            findings.append(Finding(case=now.name, figure=metric, now=now.figures[metric], verdict="new"))
+        elif metric in before.figures:
+            value, why = before.figures[metric], "no longer measured"
+            findings.append(Finding(case=now.name, figure=metric, before=value, verdict="gone", detail=why))
+    if now.figures.get("pods", 0) < before.figures.get("pods", 0):  # running fewer pods is not an improvement
         findings = [
-            replace(one, verdict="changed", detail="with fewer pods") if one.verdict == "better" else one
-            for one in findings
+            replace(finding, verdict="changed", detail="with fewer pods") if finding.verdict == "better" else finding
+            for finding in findings
         ]
     for group in dict.fromkeys((*before.quorum, *now.quorum)):
         pair = (before.quorum.get(group, -1), now.quorum.get(group, -1))
@@ -393,7 +441,7 @@ def _compare_case(
         findings.append(_finding(now.name, "moved", 0, total, better=LOWER, allowed=allowed, detail=examples + more))
     if before.speed is not None and now.speed is not None:
         slack = before.speed * speed_percent / 100.0
-        verdict: Verdict = "worse" if now.speed - before.speed > slack + INEXACT else "same"  # it varies a little
+        verdict: Verdict = "worse" if now.speed - before.speed > slack + INEXACT else "same"  # timing is noisy
         findings.append(
             Finding(case=now.name, figure="speed", before=before.speed, now=now.speed, allowed=slack, verdict=verdict)
         )
@@ -401,8 +449,9 @@ def _compare_case(
 
 
 def _finding(
-    case: str, figure: str, before: float, now: float, *, better: str, allowed: float, detail: str = ""
+    case: str, metric: str, before: float, now: float, *, better: str, allowed: float, detail: str = ""
 ) -> Finding:
+    """Compare one metric. *better* is the direction in which it improves, and *allowed* the tolerated regression."""
     difference = now - before
     verdict: Verdict = "same"
     if abs(difference) > INEXACT:
@@ -412,14 +461,14 @@ def _finding(
             verdict = "better"
         else:
             verdict = "worse" if abs(difference) > allowed + INEXACT else "changed"
-    return Finding(case=case, figure=figure, before=before, now=now, allowed=allowed, verdict=verdict, detail=detail)
+    return Finding(case=case, figure=metric, before=before, now=now, allowed=allowed, verdict=verdict, detail=detail)
 
 
 # ---- the baseline file ----------------------------------------------------------------------------------------------
 
 
 class _Case(Struct, kw_only=True):
-    """A case as a baseline has it; ``places`` are packed where there are many."""
+    """A case as stored in a baseline. Large ``places`` are compressed into a string."""
 
     figures: dict[str, Amount]
     quorum: dict[str, int] | None = None
@@ -436,13 +485,13 @@ class _Baseline(Struct, kw_only=True, rename="camel"):
 
 
 def check_replaceable(path: str | Path) -> None:
-    """Raise ScenarioError where the file *path* holds anything but a baseline; one that is damaged may be replaced."""
+    """Raise ScenarioError if the file at *path* holds anything but a baseline. A damaged baseline may be replaced."""
     if os.path.isfile(path) and Path(path).read_bytes().strip() and not has_kind(Path(path), KIND):
         raise ScenarioError(str(path), f"is not a {KIND} and would be overwritten; name another file, or delete it")
 
 
 def write_baseline(path: str | Path, suite: BenchSuite, measured: Sequence[Measured]) -> None:
-    """Write *measured* as the baseline; raises ScenarioError where the file is no baseline or cannot be written."""
+    """Write *measured* as the baseline. Raises ScenarioError if the file is not a baseline or is not writable."""
     check_replaceable(path)
     cases = {
         case.name: _Case(
@@ -458,7 +507,7 @@ def write_baseline(path: str | Path, suite: BenchSuite, measured: Sequence[Measu
 
 
 def read_baseline(path: str | Path) -> dict[str, Measured]:
-    """The cases of a baseline by name; raises ScenarioError with file, line and field of what is wrong."""
+    """Read the cases of a baseline, by name. Raises ScenarioError with the file, line and field of any problem."""
     if not Path(path).exists():
         raise ScenarioError(str(path), "there is no such file; write it with gxsim bench --update")
     document = read_one(path)
@@ -469,10 +518,10 @@ def read_baseline(path: str | Path) -> dict[str, Measured]:
 
 def _measured(name: str, case: _Case, document: Document) -> Measured:
     known = [*ALL_FIGURES]
-    figures = with_present_names(case.figures)
-    for figure in figures:
-        if figure not in known:
-            raise document.error(("cases", name, "figures", figure), f"unknown metric; {unknown_name(figure, known)}")
+    metrics = with_present_names(case.figures)
+    for metric in metrics:
+        if metric not in known:
+            raise document.error(("cases", name, "figures", metric), f"unknown metric; {unknown_name(metric, known)}")
     texts = case.places or {}
     if isinstance(texts, str):
         try:
@@ -483,7 +532,7 @@ def _measured(name: str, case: _Case, document: Document) -> Measured:
             problem = "expected what gxsim bench --update writes; write it again"
             raise document.error(("cases", name, "places"), problem) from None
     places = {key: _nodes_of_text(nodes) for key, nodes in texts.items()}
-    return Measured(name=name, figures=figures, quorum=case.quorum or {}, places=places, speed=case.speed)
+    return Measured(name=name, figures=metrics, quorum=case.quorum or {}, places=places, speed=case.speed)
 
 
 def _texts(places: Places) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""The figures of a suite over commits: a file of JSON Lines, with one line for each commit."""
+"""The history of a suite's metrics: a JSON Lines file with one line per commit."""
 
 import json
 from collections.abc import Sequence
@@ -23,25 +23,26 @@ class _Header(Struct):
 
 
 class Entry(Struct, kw_only=True, frozen=True):
-    """The figures by case at one *commit*, whose *date* is in UTC; None: git does not know it."""
+    """The metrics of each case at one *commit*. Its *date* is in UTC, or None if git does not know the commit."""
 
     commit: str
     date: str | None = None
     suite: str
     gxsim: str = VERSION
     format: int = BENCH_HISTORY_FORMAT.version
-    cases: dict[str, dict[str, int | float]]  # whole numbers are written again as they were
+    cases: dict[str, dict[str, int | float]]  # integers stay integers when the file is rewritten
 
 
 def entry_of(suite: str, measured: Sequence[Measured], commit: str, *, date: str | None = None) -> Entry:
-    """The line for *measured*."""
+    """Build the history entry for the cases *measured* at *commit*."""
     return Entry(commit=commit, date=date, suite=suite, cases={case.name: case.all_figures for case in measured})
 
 
 def commit_and_date(folder: Path, name: str = "") -> tuple[str, str | None]:
-    """Hash and date of the commit *name*, or of HEAD, in the repository around *folder*; raises ScenarioError.
+    """Return the hash and UTC date of the commit *name*, or of HEAD, in the repository around *folder*.
 
-    A *name* that git does not know stands as it is.
+    A *name* that git does not know is returned as it is, without a date. Raises ScenarioError if there is neither a
+    name nor a HEAD.
     """
     if commit := commit_of(folder, name or "HEAD"):
         return commit.hash, commit.made.astimezone(UTC).isoformat()
@@ -52,7 +53,7 @@ def commit_and_date(folder: Path, name: str = "") -> tuple[str, str | None]:
 
 
 def read_history(path: Path, suite: str) -> list[Entry]:
-    """The lines of *path*, none if it is not there yet; raises ScenarioError for one that is not of *suite*."""
+    """Read the entries in *path*; none if it does not exist. Raises ScenarioError for a bad or foreign line."""
     try:
         lines = path.read_bytes().splitlines() if path.exists() else []
     except OSError as error:
@@ -70,13 +71,16 @@ def read_history(path: Path, suite: str) -> list[Entry]:
         if entry.suite != suite:
             problem = f"belongs to suite {entry.suite!r}, not {suite!r}; name another file"
             raise ScenarioError(f"{path}:{number}", problem)
-        cases = {name: with_present_names(figures) for name, figures in entry.cases.items()}
+        cases = {name: with_present_names(metrics) for name, metrics in entry.cases.items()}
         entries.append(replace(entry, cases=cases))
     return by_commit(entries)
 
 
 def by_commit(entries: Sequence[Entry]) -> list[Entry]:
-    """One of *entries* for each commit, with the last figures of each case; the oldest first where all have a date."""
+    """Merge *entries* into one per commit, keeping the latest metrics of each case.
+
+    They are sorted oldest first if all have a date, and otherwise keep their order.
+    """
     merged: dict[str, Entry] = {}
     for entry in entries:
         earlier = merged.get(entry.commit, entry)
@@ -86,5 +90,5 @@ def by_commit(entries: Sequence[Entry]) -> list[Entry]:
 
 
 def write_history(path: Path, entries: Sequence[Entry]) -> None:
-    """Write *entries* in place of what *path* has; raises ScenarioError."""
+    """Overwrite *path* with *entries*. Raises ScenarioError if it is not writable."""
     write_file(path, (json.dumps(to_builtins(entry)).encode() + b"\n" for entry in entries))

@@ -1,4 +1,4 @@
-"""What is wrong with a cluster as it is: the function behind ``gxsim check``."""
+"""``gxsim check``: find outages, single points of failure and latent faults in a cluster as it is."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -24,17 +24,17 @@ from gxsim.analysis.review.check_rules import (
     manifest_rules,
     network_rules,
     node_failure_rules,
+    pod_security_rules,
     quota_rules,
     reference_rules,
-    refused_need_rules,
     restart_rules,
     route_rules,
     selector_rules,
     single_point_rules,
     workload_rules,
 )
-from gxsim.analysis.review.check_rules import pod_security_rules as standard_rules
 from gxsim.analysis.review.findings import (
+    CUT,
     ERROR,
     NO_ENDPOINT,
     NOT_JUDGED,
@@ -71,15 +71,15 @@ RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     node_failure_rules.node_loss_findings,
     node_failure_rules.spare_capacity_findings,
     database_rules.database_findings,
-    refused_need_rules.refused_need_findings,
-    refused_need_rules.apart_group_findings,
+    network_rules.refused_need_findings,
+    network_rules.apart_group_findings,
     restart_rules.restart_findings,
     image_rules.image_findings,
     access_rules.open_grant_findings,
     access_rules.escalation_findings,
     access_rules.power_findings,
-    standard_rules.standard_findings,
-    standard_rules.refused_pod_findings,
+    pod_security_rules.standard_findings,
+    pod_security_rules.refused_pod_findings,
     selector_rules.selector_findings,
     single_point_rules.single_point_findings,
     quota_rules.quota_findings,
@@ -90,7 +90,7 @@ NAMES = (
     health_rules.NO_QUORUM,
     NO_ENDPOINT,
     database_rules.RULE,
-    refused_need_rules.RULE,
+    CUT,
     manifest_rules.RULE,
     health_rules.NODE_NOT_READY,
     NOT_READY,
@@ -101,7 +101,7 @@ NAMES = (
     access_rules.OPEN_GRANT,
     access_rules.ESCALATION,
     access_rules.POWER,
-    standard_rules.RULE,
+    pod_security_rules.RULE,
     *selector_rules.NAMES,
     quota_rules.RULE,
     drain_rules.RULE,
@@ -111,12 +111,12 @@ NAMES = (
     "priority",
     NOT_JUDGED,
 )
-# As warnings these stop nothing else, or not until a pod is compromised.
-LAST_WARNINGS = (restart_rules.RULE, *selector_rules.NAMES, access_rules.POWER, standard_rules.RULE)
+# Warnings of these rules come last: they take nothing else down, or only once a pod is compromised.
+LAST_WARNINGS = (restart_rules.RULE, *selector_rules.NAMES, access_rules.POWER, pod_security_rules.RULE)
 
 
 class BestCut(NamedTuple):
-    """The one change, *advice* at *file* and *line*, after which so many *workloads* have no path to cluster-admin."""
+    """The single change that removes the most escalation paths, where to make it, and how many *workloads* it helps."""
 
     advice: str
     file: str
@@ -126,11 +126,11 @@ class BestCut(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Checked(Answer):
-    """The ``findings`` on a cluster, with their details; it ``fails`` if one has a severity that ``fail_on`` names.
+    """The result of ``check``: the ``findings`` and their detail tables.
 
-    ``workloads`` counts those of the user. ``lone_replicas`` have one ready pod that nothing is known to need.
-    ``unknown`` are sentences on what the input does not allow to judge. ``obstacles`` are the workloads whose pods
-    could not start again, each with the reason in a few words, the worst first.
+    ``workloads`` counts the user's workloads. ``lone_replicas`` are those with one ready pod and no known dependants.
+    ``unknown`` has a sentence for each check that the input does not support. ``obstacles`` pairs each workload whose
+    pods could not restart with a short reason, worst first.
     """
 
     verdict: Verdict
@@ -154,7 +154,7 @@ class Checked(Answer):
 
     @property
     def fails(self) -> bool:
-        """Whether a finding is an error, or what else ``fail_on`` names."""
+        """Whether any finding has a severity that fails under ``fail_on``."""
         return fails(self.findings, self.fail_on)
 
 
@@ -170,11 +170,45 @@ def check(
     fail_on: str = "error",
     suite: str | Path | None = None,
 ) -> Checked:
-    """Find outages, single points of failure and latent faults in *paths*, ordered by damage.
+    """Find outages, single points of failure and latent faults, ordered by damage.
 
-    The input needs no nodes. With a *namespace* the answer is about it and what belongs to none; paths lead through
-    all. *fail_on* is error, warning or never. *suite* is a BenchSuite with exceptions. The other arguments are as for
-    ``place``. Raises ScenarioError.
+    Parameters
+    ----------
+    paths : Case, str, Path or sequence of paths
+        The cluster: a snapshot or manifests, optionally with a Model. Nodes are not required.
+    namespace : str, optional
+        Report only on this namespace and on cluster-scoped objects. Escalation paths may still cross namespaces.
+    node_shapes : str or sequence of str, optional
+        Nodes to add, as for ``place``.
+    scheduler : str or Path, optional
+        A KubeSchedulerConfiguration file.
+    variables : mapping of str to str, optional
+        Values for ``${NAME}`` placeholders in the manifests.
+    strict : bool, default False
+        Raise an error for invalid input that would otherwise be skipped, as for ``place``.
+    fail_on : {"error", "warning", "never"}, default "error"
+        The lowest severity that sets ``fails``.
+    suite : str or Path, optional
+        A BenchSuite file whose exceptions accept findings.
+
+    Returns
+    -------
+    CheckResult
+        The table ``findings``, the ``verdict`` and ``fails``. Details are in tables such as ``single_points``,
+        ``escalation_paths`` and ``not_restartable``.
+
+    Raises
+    ------
+    ScenarioError
+        If the input or an argument is invalid.
+
+    Examples
+    --------
+    >>> result = gxsim.check(["shop.yaml", "model.yaml"])
+    >>> [(row["object"], row["rule"]) for row in result.findings.rows()]
+    [('shop/postgres', 'single-point'), ('shop/cart', 'single-point')]
+    >>> result.fails
+    False
     """
     check_fail_on(fail_on)
     accepted = read_policy(suite).suite.exceptions if suite else ()
@@ -191,14 +225,14 @@ def check(
     if namespace and (problem := unknown_namespace(namespace, frozenset(case.cluster.namespaces))):
         raise ScenarioError(Argument("namespace"), problem)
 
-    def is_asked(name: str) -> bool:
+    def is_in_scope(name: str) -> bool:
         return not namespace or namespace_in(name) in ("", namespace)
 
     inspection = Inspection(place_case(case), case.objects)
     findings = [with_exceptions(finding, exceptions) for rule in RULES for finding in rule(inspection)]
-    findings = [finding for finding in findings if is_asked(finding.object)]
+    findings = [finding for finding in findings if is_in_scope(finding.object)]
     findings.sort(key=lambda finding: (SEVERITIES.index(finding.severity), -finding.verdict, _damage(finding)))
-    own = {group.workload for group in inspection.groups if not group.is_shipped and is_asked(group.name)}
+    user_workloads = {group.workload for group in inspection.groups if not group.is_shipped and is_in_scope(group.name)}
     notes = [
         *access_rules.access_notes(inspection),
         *selector_rules.selector_notes(inspection),
@@ -209,19 +243,19 @@ def check(
         verdict=worst_verdict(findings),
         findings=findings_table(findings, by_rule=False),
         all_findings=tuple(findings),
-        escalation_paths=access_rules.paths_table(inspection).where(lambda row: is_asked(row["workload"])),
-        powers=access_rules.powers_table(inspection).where(lambda row: is_asked(row["subject"])),
-        pod_security=standard_rules.violations_table(inspection).where(lambda row: is_asked(row["workload"])),
-        single_points=single_point_rules.single_points_table(inspection).where(lambda row: is_asked(row["object"])),
+        escalation_paths=access_rules.paths_table(inspection).where(lambda row: is_in_scope(row["workload"])),
+        powers=access_rules.powers_table(inspection).where(lambda row: is_in_scope(row["subject"])),
+        pod_security=pod_security_rules.violations_table(inspection).where(lambda row: is_in_scope(row["workload"])),
+        single_points=single_point_rules.single_points_table(inspection).where(lambda row: is_in_scope(row["object"])),
         not_restartable=not_restartable(case, inspection.state, inspection.restarts, namespace),
         restart_unknown=restart_unknown(inspection.state, inspection.restarts, namespace),
         exceptions=exceptions.table().where(lambda row: any(fnmatchcase(rule, row["rule"]) for rule in NAMES)),
         best_cut=_best_cut(inspection, findings),
-        workloads=len(own),
-        lone_replicas=tuple(filter(is_asked, single_point_rules.lone_replicas(inspection))),
+        workloads=len(user_workloads),
+        lone_replicas=tuple(filter(is_in_scope, single_point_rules.lone_replicas(inspection))),
         unknown=(
             *access_rules.unknown_access(inspection),
-            *standard_rules.unknown_standards(inspection),
+            *pod_security_rules.unknown_standards(inspection),
             *single_point_rules.unknown_without_nodes(inspection),
             *restart_rules.unknown_on_absent_nodes(inspection),
             *restart_rules.unknown_restarts(inspection, namespace),
@@ -234,24 +268,30 @@ def check(
 
 
 def _damage(finding: Finding) -> tuple[int, float]:
-    """The place of *finding* among those of its severity: by what its rule puts at stake, then by how much of that."""
+    """Return the sort key of *finding* within its severity: the rank of its rule, then its weight."""
     if finding.severity == WARNING and finding.rule in LAST_WARNINGS:
         return len(NAMES) + LAST_WARNINGS.index(finding.rule), -finding.weight
-    if finding.rule == database_rules.RULE and not finding.weight:  # nothing is known to call that Service
+    if finding.rule == database_rules.RULE and not finding.weight:  # the Service has no known caller
         return len(NAMES), 0.0
     rule = single_point_rules.RULE if finding.rule == node_failure_rules.NODE_LOSS else finding.rule
     return NAMES.index(rule), -finding.weight
 
 
 def _obstacles(findings: Sequence[Finding]) -> tuple[tuple[str, str], ...]:
-    own = (one for severity in (ERROR, WARNING) for one in findings if one.obstacle and one.severity == severity)
-    return tuple(dict.fromkeys((one.object, one.obstacle) for one in own))
+    """List the distinct (object, restart obstacle) pairs, errors first."""
+    blocked = (
+        finding
+        for severity in (ERROR, WARNING)
+        for finding in findings
+        if finding.obstacle and finding.severity == severity
+    )
+    return tuple(dict.fromkeys((finding.object, finding.obstacle) for finding in blocked))
 
 
 def _best_cut(inspection: Inspection, findings: Sequence[Finding]) -> BestCut | None:
-    """The change that cuts most of the paths among *findings* that no exception accepts."""
-    paths = (one for one in findings if (one.rule, one.severity) == (access_rules.ESCALATION, ERROR))
-    best = inspection.escalation.best_cut([one.cause for one in paths if one.cause])
+    """Find the change that removes the most escalation paths among the errors in *findings*."""
+    paths = (finding for finding in findings if (finding.rule, finding.severity) == (access_rules.ESCALATION, ERROR))
+    best = inspection.escalation.best_cut([finding.cause for finding in paths if finding.cause])
     return BestCut(best[0].advice, *inspection.locate([best[0].place]), best[1]) if best else None
 
 
@@ -263,7 +303,7 @@ def _affected_workloads(state: ClusterState, findings: Sequence[Finding]) -> lis
 
 
 def _beginning(inspection: Inspection, findings: Sequence[Finding]) -> Beginning:
-    """Where the pods come from, less what *findings* say; without nodes it is no news that they are Pending."""
+    """Summarise the input, leaving out what *findings* already report. Without nodes, Pending pods are expected."""
     beginning = inspection.placed.beginning
     if not inspection.cluster.nodes:
         count = len(beginning.pending)
@@ -273,7 +313,7 @@ def _beginning(inspection: Inspection, findings: Sequence[Finding]) -> Beginning
         _affected_workloads(inspection.state, findings),
         affects_capacity=any(finding.rule == node_failure_rules.CAPACITY for finding in findings),
     )
-    said = " ".join(one.message for one in findings if one.rule == refused_need_rules.RULE)
-    unsaid = tuple(one for one in beginning.refused_needs if one.why not in said)
+    messages = " ".join(finding.message for finding in findings if finding.rule == CUT)
+    unreported = tuple(denied for denied in beginning.refused_needs if denied.why not in messages)
     notes = tuple(said_once(beginning.notes, inspection.once(manifest_rules.find_rejected)))
-    return replace(beginning, notes=notes, separate_databases=(), refused_needs=unsaid)
+    return replace(beginning, notes=notes, separate_databases=(), refused_needs=unreported)

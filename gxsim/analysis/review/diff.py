@@ -1,4 +1,4 @@
-"""Whether a change is safe: the function behind ``gxsim diff``."""
+"""``gxsim diff``: roll out a change on the old cluster, and report what gets worse."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
@@ -7,8 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.input_summary import Beginning, notes_of
-from gxsim.analysis.core.new_volumes import notes_on_new_volumes
+from gxsim.analysis.core.input_summary import Beginning, notes_of, notes_on_new_volumes
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.edits.placement_diff import Difference, difference, moves_between, pending_by_node, survival_table
 from gxsim.analysis.edits.revisions import Revision
@@ -23,7 +22,7 @@ from gxsim.analysis.review.diff_rules.access_edits import concerns_access
 from gxsim.analysis.review.diff_rules.capacity import capacity_findings, crowded_nodes, headroom_findings, rooms_of
 from gxsim.analysis.review.diff_rules.connection_table import CONNECTION_CHANGES, changes_in
 from gxsim.analysis.review.diff_rules.cost import cost_findings
-from gxsim.analysis.review.diff_rules.ignored_edits import duplicate_findings, notes_on_ignored
+from gxsim.analysis.review.diff_rules.ignored_edits import duplicate_findings, notes_on_ignored, schema_findings
 from gxsim.analysis.review.diff_rules.loss import Losses, loss_findings
 from gxsim.analysis.review.diff_rules.placement import placement_findings
 from gxsim.analysis.review.diff_rules.pod_security import pod_security_findings
@@ -31,7 +30,6 @@ from gxsim.analysis.review.diff_rules.policy import policy_findings
 from gxsim.analysis.review.diff_rules.reference import References
 from gxsim.analysis.review.diff_rules.removal import removal_findings
 from gxsim.analysis.review.diff_rules.rollout import rollout_findings
-from gxsim.analysis.review.diff_rules.schema import schema_findings
 from gxsim.analysis.review.diff_rules.service import service_findings
 from gxsim.analysis.review.diff_rules.standing import standing_findings
 from gxsim.analysis.review.diff_rules.unread_fields import edited_unread_fields
@@ -71,22 +69,22 @@ from gxsim.util.gc_tuning import collector_paused
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Review(Difference):
-    """A Difference with its ``findings``; a change ``fails`` if one has a severity that ``fail_on`` names.
+    """The result of ``diff``: the difference between two clusters, with the ``findings``.
 
-    ``replaced`` are the workloads whose pods get another template, which is over after ``rollout_s``. Without
-    ``has_effect`` the cluster ends as a restart of these would leave it. ``unjudged`` are edited objects of
-    kinds, or with fields, that gxsim does not model; ``lacking`` is what an edit depends on and the input does not
-    have. ``expected`` and ``exceptions`` are those of a suite.
+    ``replaced`` are the workloads whose pods get a new template, which takes ``rollout_s``. ``has_effect`` is False if
+    the cluster ends up as after a plain restart of those. ``unjudged`` are edited objects whose kind or fields gxsim
+    does not model. ``lacking`` are objects that an edit depends on and the input lacks. ``expected`` and
+    ``exceptions`` come from the suite.
     """
 
     findings: Table = field(default_factory=lambda: FINDINGS.table(()))
     connection_changes: Table = field(default_factory=lambda: CONNECTION_CHANGES.table(()))
-    drift: Drift = field(default_factory=Drift)  # of a snapshot from the manifests before the change
+    drift: Drift = field(default_factory=Drift)  # between the snapshot and the old manifests
     fail_on: str = "error"
     replaced: tuple[str, ...] = ()
     rollout_s: float = 0.0
     has_effect: bool = True
-    gain: str = ""  # the sentence on more headroom
+    gain: str = ""  # a sentence on increased headroom
     unjudged: tuple[str, ...] = ()
     lacking: tuple[str, ...] = ()
     expected: Table = field(default_factory=lambda: EXPECTED.table(()))
@@ -105,26 +103,28 @@ class Review(Difference):
 
     @property
     def fails(self) -> bool:
-        """Whether a finding is an error, or what else ``fail_on`` names."""
+        """Whether any finding has a severity that fails under ``fail_on``."""
         return fails(self.findings, self.fail_on)
 
     @property
     def namespaces(self) -> set[str]:
-        """The namespaces that the change has an effect on."""
-        own = set(filter(None, map(namespace_in, self.findings.columns["object"])))
-        return own | super(Review, self).namespaces
+        """The namespaces that the change affects."""
+        with_findings = set(filter(None, map(namespace_in, self.findings.columns["object"])))
+        return with_findings | super(Review, self).namespaces
 
     def of_namespaces(self, namespaces: Collection[str]) -> "Review":
-        """The same without what is about objects of other *namespaces*."""
-        own = super(Review, self).of_namespaces(namespaces)
-        assert isinstance(own, Review)
+        """Return a copy restricted to *namespaces* and cluster-scoped objects."""
+        restricted = super(Review, self).of_namespaces(namespaces)
+        assert isinstance(restricted, Review)
         findings = self.findings.where(lambda row: namespace_in(row["object"]) in ("", *namespaces))
         kept = tuple(finding for finding in self.all_findings if namespace_in(finding.object) in ("", *namespaces))
         changes = tuple(change for change in self.object_changes if change.key[1] in ("", *namespaces))
         connections = changes_in(self.connection_changes, namespaces)
-        own = replace(own, all_findings=kept, object_changes=changes, connection_changes=connections)
+        restricted = replace(restricted, all_findings=kept, object_changes=changes, connection_changes=connections)
         return replace(
-            own, findings=findings, replaced=tuple(one for one in self.replaced if namespace_in(one) in namespaces)
+            restricted,
+            findings=findings,
+            replaced=tuple(name for name in self.replaced if namespace_in(name) in namespaces),
         )
 
 
@@ -147,15 +147,54 @@ def diff(
     fail_on: str = "error",
     suite: str | Path | None = None,
 ) -> Review:
-    """What the change from *old* to *new* makes worse, which pods move, and what capacity is left.
+    """Report what a change makes worse, which pods move, and how much capacity is left.
 
-    With *base*, such as ``origin/main``, *old* are files of a git repository, which are compared with what they were
-    where HEAD left that branch. Kustomizations and charts in folders are rendered, charts with the files of *values*.
-    *release* installs them as ``[CHART=]NAMESPACE[/NAME]``; else a snapshot tells, or they go to *release_namespace*.
-    *api_versions* are the APIs that the cluster serves; if unknown, those that a chart tests for are assumed.
-    Pods that the change does not touch stay where they are. Where only one side has nodes, they are those of both.
-    *fail_on* is error, warning or never. *suite* is a BenchSuite with expectations and exceptions. The other arguments
-    are as for ``place``, and hold for both sides. Raises ScenarioError.
+    The change is rolled out on the old cluster, so untouched pods stay where they are. Kustomizations and Helm charts
+    in the input folders are rendered. If only one side has nodes, both sides use them.
+
+    Parameters
+    ----------
+    old : Case, str, Path or sequence of paths
+        The cluster before the change. With *base*, the files in the working tree.
+    new : Case, str, Path or sequence of paths, optional
+        The cluster after the change. Required unless *base* is given.
+    base : str, optional
+        A git ref such as ``origin/main``. The files in *old* are compared with their state at its merge base with HEAD.
+    values : str, Path or sequence of paths, optional
+        Values files for all charts.
+    release : str or sequence of str, optional
+        How each chart is installed, as ``[CHART=]NAMESPACE[/NAME]``. By default this is inferred from a snapshot.
+    release_namespace : str, optional
+        The namespace for charts and manifests that name none, unless a snapshot shows another.
+    api_versions : str or sequence of str, optional
+        The APIs that the cluster serves. If they are unknown, those that a chart tests for are assumed.
+    node_shapes, scheduler, variables, strict : optional
+        As for ``place``. They apply to both sides.
+    fail_on : {"error", "warning", "never"}, default "error"
+        The lowest severity that sets ``fails``.
+    suite : str or Path, optional
+        A BenchSuite file with expectations and exceptions.
+
+    Returns
+    -------
+    DiffResult
+        The table ``findings``, the ``verdict`` and ``fails``, with tables on moved pods and remaining capacity.
+
+    Raises
+    ------
+    ScenarioError
+        If the input or an argument is invalid, or rendering fails.
+
+    Examples
+    --------
+    >>> from pathlib import Path
+    >>> manifests = Path("shop.yaml").read_text()
+    >>> _ = Path("new.yaml").write_text(manifests.replace("replicas: 3", "replicas: 1"))
+    >>> result = gxsim.diff("shop.yaml", "new.yaml")
+    >>> [(row["object"], row["before"], row["after"]) for row in result.findings.rows() if row["rule"] == "replicas"]
+    [('shop/web', '3', '1')]
+    >>> result.fails
+    True
     """
     check_fail_on(fail_on)
     load = partial(case_of, node_shapes=node_shapes, scheduler=scheduler, strict=strict)
@@ -174,7 +213,10 @@ def diff(
 
 @collector_paused()
 def diff_of_revisions(old: Revision, new: Revision) -> Review:
-    """As ``diff``, with the pods of both sides where these revisions have them. Raises ScenarioError."""
+    """Compare two revisions of a notebook cluster like ``diff``, keeping their pod placements.
+
+    Raises ScenarioError if neither has nodes.
+    """
     steps, after = new.since(old), replace(new.placed, case=new.case)
     rollout = RolledOut(placed=after, is_given=True)
     if steps:
@@ -183,8 +225,8 @@ def diff_of_revisions(old: Revision, new: Revision) -> Review:
     sides = Sides(old=before, new=replace(new.case, objects=tuple(new.documents)), file_names=old.case.file_names)
     rejected = {key: update for key, update in new.refused.items() if update != old.refused.get(key)}
     review = _reviewed(sides, "error", None, Applied(replace(old.placed, case=old.case), rollout, rejected))
-    added = {one.file for one in new.documents} - {one.file for one in old.documents}
-    applied = {file for file in added if Path(file).is_file()}  # no file holds the other edits
+    added = {document.file for document in new.documents} - {document.file for document in old.documents}
+    applied = {file for file in added if Path(file).is_file()}  # other edits exist only in memory
     findings = tuple(
         finding if finding.file in applied else replace(finding, file="", line=None) for finding in review.all_findings
     )
@@ -195,36 +237,41 @@ def diff_of_revisions(old: Revision, new: Revision) -> Review:
 
 
 def _reviewed(sides: Sides, fail_on: str, policy: Policy | None, applied: Applied | None = None) -> Review:
+    """Simulate the change between *sides*, run all rules, and apply the suite in *policy*."""
     change = played_change(sides, applied)
-    before, after, losses = change.old.placed, change.new.placed, Losses.of(change)
-    rooms = rooms_of(change)  # first, as its losses of nodes are those of the table survival
-    headroom, gain = ([*headroom_findings(rooms)], rooms.gain) if rooms else ([], "")
+    before, after, simulations = change.old.placed, change.new.placed, Losses.of(change)
+    headroom_change = rooms_of(change)  # runs first, as the table survival reuses its node failures
+    headroom, gain = ([*headroom_findings(headroom_change)], headroom_change.gain) if headroom_change else ([], "")
     known = change.old.pending, change.new.pending
-    found = difference(before, after, change.rollout, [*change.refused.values()], pending=known)
-    moves = found.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
+    comparison = difference(before, after, change.rollout, [*change.refused.values()], pending=known)
+    moves = comparison.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
     moved = _workloads_in(moves)
-    of_network, connections, doubts = _of_network(change)
-    findings, notes = _findings(change, losses, moved, _survival_beside_restart(change, found.survival), of_network)
-    notes += found.notes_on_outages
+    network_findings, connections, network_notes = _of_network(change)
+    findings, notes = _findings(
+        change, simulations, moved, _survival_beside_restart(change, comparison.survival), network_findings
+    )
+    notes += comparison.notes_on_outages
     references = References(change)
     findings += [*headroom, *references.findings(findings), *schema_findings(change), *duplicate_findings(sides)]
     findings += _permission_findings(change)
-    findings, notes = [*findings, *of_network], [*notes, *doubts]
-    has_effect, of_suite = bool(findings or moved or gain or len(connections)), dict[str, Any]()
+    findings, notes = [*findings, *network_findings], [*notes, *network_notes]
+    has_effect, suite_fields = bool(findings or moved or gain or len(connections)), dict[str, Any]()
     if policy:
-        concerned = moved.union(*(finding.workloads for finding in findings))
-        judged = judge_change(policy, losses, concerned, has_effect=has_effect)
+        affected = moved.union(*(finding.workloads for finding in findings))
+        outcome = judge_change(policy, simulations, affected, has_effect=has_effect)
         exceptions = Exceptions(policy.suite.exceptions, Path(policy.document.file).parent)
-        findings = [with_exceptions(finding, exceptions) for finding in (*findings, *judged.findings)]
-        notes += [*judged.notes, *exceptions.notes]
-        of_suite = {"expected": judged.expected, "exceptions": exceptions.table()}
-    found = replace(found, beginning=_beginning(change, [*notes, *_unused_suites(sides.new, policy)], has_effect))
+        findings = [with_exceptions(finding, exceptions) for finding in (*findings, *outcome.findings)]
+        notes += [*outcome.notes, *exceptions.notes]
+        suite_fields = {"expected": outcome.expected, "exceptions": exceptions.table()}
+    comparison = replace(
+        comparison, beginning=_beginning(change, [*notes, *_unused_suites(sides.new, policy)], has_effect)
+    )
     located = rank_findings(change.edits.located(findings))
     return Review(
-        **{one.name: getattr(found, one.name) for one in fields(found)},
+        **{member.name: getattr(comparison, member.name) for member in fields(comparison)},
         connection_changes=connections,
         drift=sides.drift,
-        unjudged=tuple(_unjudged(change, {one.cause for one in located})),
+        unjudged=tuple(_unjudged(change, {finding.cause for finding in located})),
         lacking=tuple(dict.fromkeys(_lacking(change, [*references.lacking(findings)]))),
         findings=findings_table(located),
         all_findings=tuple(located),
@@ -234,26 +281,30 @@ def _reviewed(sides: Sides, fail_on: str, policy: Policy | None, applied: Applie
         rollout_s=change.rollout.took_s,
         has_effect=has_effect,
         gain=gain,
-        **of_suite,
+        **suite_fields,
     )
 
 
 def _findings(
-    change: Change, losses: tuple[Losses, Losses], moved: set[Key], survival: Table, of_network: Sequence[Finding]
+    change: Change,
+    simulations: tuple[Losses, Losses],
+    moved: set[Key],
+    survival: Table,
+    network_findings: Sequence[Finding],
 ) -> tuple[list[Finding], list[Note]]:
-    """What the rules find: first in the objects, then by the losses and the rollout that these findings point to."""
+    """Run the static rules on the objects, then simulate the failures and the rollout that their findings point to."""
     rules = (workload_findings, removal_findings, placement_findings, policy_findings, service_findings)
     further = (pod_security_findings, new_database_findings, new_address_findings)
     findings = [finding for rule in (*rules, *further) for finding in rule(change)]
-    pointing = [*findings, *of_network]
-    stopped, notes = loss_findings(change, losses, findings=pointing, moved=moved, crowded=crowded_nodes(survival))
+    known = [*findings, *network_findings]
+    outages, notes = loss_findings(change, simulations, findings=known, moved=moved, crowded=crowded_nodes(survival))
     costs, prices = cost_findings(change)
-    others = [*rollout_findings(change, findings), *stopped, *capacity_findings(change, survival), *costs]
+    others = [*rollout_findings(change, findings), *outages, *capacity_findings(change, survival), *costs]
     return [*findings, *others, *waiting_findings(change, others), *standing_findings(change, others)], notes + prices
 
 
 def _permission_findings(change: Change) -> list[Finding]:
-    """The findings on permissions and paths to cluster-admin; none where no edit concerns them."""
+    """Run the RBAC and escalation rules, unless no edit can affect them."""
     if not concerns_access(change.edits):
         return []
     from gxsim.analysis.review.diff_rules.permission import permission_findings  # start-up time
@@ -262,7 +313,7 @@ def _permission_findings(change: Change) -> list[Finding]:
 
 
 def _of_network(change: Change) -> tuple[list[Finding], Table, list[Note]]:
-    """As ``network_findings``, where a side has network policies."""
+    """Run ``network_findings`` if either side has network policies."""
     if not (change.old.state.cluster.network_policies or change.new.state.cluster.network_policies):
         return [], CONNECTION_CHANGES.table(()), []
     from gxsim.analysis.review.diff_rules.network import network_findings  # start-up time: it loads traffic
@@ -271,28 +322,29 @@ def _of_network(change: Change) -> tuple[list[Finding], Table, list[Note]]:
 
 
 def _beginning(change: Change, notes: list[Note], has_effect: bool) -> Beginning:
-    """That of the old side, with *notes* and what else there is to know of the new one."""
+    """Summarise the old side's input, adding *notes* and what is new on the other side."""
     sides, before, after = change.sides, change.old.placed, change.new.placed
     notes = [*notes, *sides.notes, *said_once(notes_of(after.case), change.refused)]
     notes += notes_on_new_volumes(before.case.cluster, after.state)
     if loses_control_plane(before, after):
         notes = [note for note in notes if note.code is not NoteCode.CONTROL_PLANE_CONTINUES]
-    said = {(note.subject, note.reason) for note in before.beginning.notes}  # of the old side's copy of a file
-    started = before.beginning.with_notes(note for note in notes if (note.subject, note.reason) not in said)
-    started = started.with_change(before.state, after.state)
-    staying = [one for one in started.separate_databases if one in after.beginning.separate_databases]
-    started = replace(started, separate_databases=tuple(staying))  # new ones are findings
+    # the old side's copy of a file has the same notes
+    old_notes = {(note.subject, note.reason) for note in before.beginning.notes}
+    summary = before.beginning.with_notes(note for note in notes if (note.subject, note.reason) not in old_notes)
+    summary = summary.with_change(before.state, after.state)
+    staying = [databases for databases in summary.separate_databases if databases in after.beginning.separate_databases]
+    summary = replace(summary, separate_databases=tuple(staying))  # new ones are findings
     if not has_effect:
         ignored = notes_on_ignored(notes_of(sides.old), notes_of(sides.new))
         texts = {(note.subject, note.reason) for note in ignored}
-        others = (note for note in started.notes if (note.subject, note.reason) not in texts)
-        started = replace(started, notes=(*others, *ignored))
-    started = replace(started, notes=without_repetitions(started.notes, sides.old), file_names=sides.file_names)
-    return started.in_documents() if sides.is_in_git else started
+        others = (note for note in summary.notes if (note.subject, note.reason) not in texts)
+        summary = replace(summary, notes=(*others, *ignored))
+    summary = replace(summary, notes=without_repetitions(summary.notes, sides.old), file_names=sides.file_names)
+    return summary.in_documents() if sides.is_in_git else summary
 
 
 def _unused_suites(case: Case, policy: Policy | None) -> Iterator[Note]:
-    """That a suite in a folder of the input expects something, unless one is named."""
+    """Note each suite in the input folders whose expectations are ignored because no suite was passed."""
     for file in (file for note in case.notes if note.category == NO_EFFECT and not policy for file in note.files):
         if is_suite(Path(file)) and has_policy(Path(file)):
             reason = "pass it with --suite to apply its expectations"
@@ -300,38 +352,39 @@ def _unused_suites(case: Case, policy: Policy | None) -> Iterator[Note]:
 
 
 def _unjudged(change: Change, causes: Collection[Key | None]) -> Iterator[str]:
-    """The edited objects that are not modelled, or get a part that is not, with what that is.
+    """Describe the edited objects whose kind, or a new part of which, gxsim does not model.
 
-    Of those that are no *causes* of findings, parts that go and fields that are not read are named, too.
+    For objects that are not among the *causes* of findings, removed parts and edited unread fields are named too.
     """
     sides = change.sides.old, change.sides.new
     old, new = ({(part.kind, part.name, part.reason) for part in case.cluster.unmodelled} for case in sides)
-    parts = {one[:2]: f" ({one[2].partition(':')[0]})" for one in sorted(new - old) if one[2]}
-    parts |= {one[:2]: "" for one in old | new if one[2] == KIND_NOT_MODELLED}
-    gone = {one[:2]: one[2].partition(":")[0] for one in sorted(old - new)}
+    parts = {(kind, name): f" ({reason.partition(':')[0]})" for kind, name, reason in sorted(new - old) if reason}
+    parts |= {(kind, name): "" for kind, name, reason in old | new if reason == KIND_NOT_MODELLED}
+    gone = {(kind, name): reason.partition(":")[0] for kind, name, reason in sorted(old - new)}
     for key, edit in change.edits.items():
         if (part := parts.get((key[0], name_of(key)), parts.get((key[0], key[2])))) is not None:
             yield f"{key[0]} {name_of(key) or 'without a name'}{part}"
         elif edit.new and key not in causes:
             unread = edited_unread_fields(edit, replaces_pods=key in change.replaced)
             what = ", ".join(unread) or gone.get((key[0], name_of(key)))
-            yield from [f"{key[0]} {name_of(key)} ({what})"] if what else ()
+            if what:
+                yield f"{key[0]} {name_of(key)} ({what})"
 
 
 def _lacking(change: Change, named: Sequence[str]) -> Iterator[str]:
-    """What edits depend on and the input lacks: *named* objects, what only the new side misses, the state of Jobs."""
+    """Describe what the edits depend on and the input lacks: the *named* objects, chart lookups and Job states."""
     yield from named
     yield from (
         f"the objects that chart {name} reads with lookup" for name in change.sides.sources.unrendered_upgrades()
     )
     old, new = ([note for note in notes_of(side.placed.case) if note.missing] for side in (change.old, change.new))
-    said = {kind for note in old for kind in note.missing} | {name.partition(" ")[0] for name in named}
-    yield from (note.subject for note in new if said.isdisjoint(note.missing) and PRIORITY not in note.missing)
+    known_kinds = {kind for note in old for kind in note.missing} | {name.partition(" ")[0] for name in named}
+    yield from (note.subject for note in new if known_kinds.isdisjoint(note.missing) and PRIORITY not in note.missing)
     yield from (f"the ttlSecondsAfterFinished state of Job {name_of(key)}" for key in change.expired)
 
 
 def _survival_beside_restart(change: Change, survival: Table) -> Table:
-    """The table *survival* with the restarted cluster as its old side, unless no pod stays Pending on the new one."""
+    """Rebuild the table *survival* against the restart baseline, if any failure leaves pods Pending."""
     if change.restarted is change.old or not any(survival.columns["new_pending"]):
         return survival
     after = {row["node_lost"]: row["new_pending"] for row in survival.rows() if row["new_pending"] is not None}

@@ -1,4 +1,4 @@
-"""A finding: what a change does to one object, how bad that is, and which line causes it."""
+"""The catalogue of rules, and the Finding that a rule reports about one object."""
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass
@@ -11,14 +11,14 @@ from gxsim.model.k8s.names import namespace_in
 from gxsim.simulation.reasons import Reason, ReasonCode
 
 ERROR, WARNING, INFO, ACCEPTED = "error", "warning", "info", "accepted"
-SEVERITIES = (ERROR, WARNING, INFO, ACCEPTED)  # the worst first
-FAIL_ON = {"error": (ERROR,), "warning": (ERROR, WARNING), "never": ()}  # the severities that fail
+SEVERITIES = (ERROR, WARNING, INFO, ACCEPTED)  # worst first
+FAIL_ON = {"error": (ERROR,), "warning": (ERROR, WARNING), "never": ()}  # the severities that fail the command
 CLUSTER = "cluster"  # the object of a finding about all nodes together
-CUT, NOT_JUDGED = "connection", "not-judged"  # rules
+CUT, NOT_JUDGED = "connection", "not-judged"  # rule IDs
 NO_ENDPOINT, NOT_READY = "no-endpoint", "not-ready"
 SELECTOR, TOPOLOGY, ALERT = "selector", "topology-key", "alert"
 CHECK, DIFF, BENCH = "check", "diff", "bench"  # commands
-Key = tuple[str, str, str]  # kind, namespace and name of an object; the namespace is empty where it has none
+Key = tuple[str, str, str]  # kind, namespace (empty if cluster-scoped) and name of an object
 FieldPath = tuple[str | int, ...]
 
 
@@ -369,15 +369,31 @@ class Downtime(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Finding:
-    """One row of ``findings``.
+    """One result of ``check`` or ``diff``, and one row of the table ``findings``.
 
-    A rule names the changed object that is the *cause*, and the *path* of the field in it, as far as it knows them;
-    ``Edits.located`` adds what is missing, and *file* and *line*. *workloads* are those that the finding is about.
-    Of the findings of one rule and severity, that with the most *weight* is listed first. *obstacle* says in a few
-    words what keeps running pods from starting again. *effect* is the damage that an error stands for.
-    *why* is appended to the message in brackets. Findings with the same *root_cause* share one entry in the terminal.
-    *problem* is the message in a few words, for a table row. *fix* replaces the rule's default fix. *failed_node* is
-    the node whose failure the finding describes.
+    The fields that are columns are described in ``FINDINGS``. The others are:
+
+    cause, path
+        The object and field that cause the finding, as far as the rule knows them. In ``diff``,
+        ``ObjectEdits.locate_findings`` fills in what is missing, along with *file* and *line*.
+    workloads
+        The affected workloads.
+    why
+        A reason that is appended to the message in brackets.
+    weight
+        The rank among findings of one rule and severity, highest first.
+    obstacle
+        A few words on why running pods could not restart.
+    effect
+        The verdict if the finding is an error.
+    root_cause
+        Findings with the same value share one entry in the terminal.
+    problem
+        The message in a few words, for a table row.
+    fix
+        A remediation that replaces the rule's default.
+    failed_node
+        The node whose failure the finding describes.
     """
 
     object: str
@@ -433,18 +449,21 @@ class Finding:
 
 
 def name_of(key: Key) -> str:
-    """``shop/web``, or the name alone of an object of the cluster."""
+    """Return ``namespace/name``, or just the name of a cluster-scoped object."""
     return "/".join(filter(None, key[1:]))
 
 
 def key_of(subject: str) -> Key:
-    """The key in ``Deployment shop/web``."""
+    """Parse text such as ``Deployment shop/web`` into a Key."""
     kind, _, name = subject.partition(" ")
     return kind, namespace_in(subject), name.rpartition("/")[2]
 
 
 def idle_selector(key: Key, subject: str, *, summary: str, workloads: tuple[Key, ...] = ()) -> Finding:
-    """The finding that *subject*, the object with *key* or a part of it, selects no pod; *summary* names it alone."""
+    """Build the warning that a selector of the object *key* matches no pod.
+
+    *subject* names the selector in the message. *summary* names it together with its object.
+    """
     return Finding(
         object=name_of(key),
         rule=SELECTOR,
@@ -465,7 +484,7 @@ def check_fail_on(fail_on: str) -> None:
 
 
 def fails(findings: Table, fail_on: str) -> bool:
-    """Whether one of *findings* has a severity that *fail_on* names."""
+    """Return True if any finding has a severity that fails the command under *fail_on*."""
     return any(severity in FAIL_ON[fail_on] for severity in findings.columns["severity"])
 
 
@@ -486,7 +505,10 @@ def rank_findings(findings: Iterable[Finding]) -> list[Finding]:
 
 
 def findings_table(findings: Iterable[Finding], *, by_rule: bool = True) -> Table:
-    """*findings* as a table, the worst first; those of one severity *by* damage and *rule*, or else as they come."""
+    """Build the table ``findings``, sorted by severity.
+
+    Within a severity, rows are ranked by damage and rule if *by_rule* is set, and otherwise keep their order.
+    """
     if by_rule:
         findings = rank_findings(findings)
     return FINDINGS.table(map(_row, sorted(findings, key=lambda finding: SEVERITIES.index(finding.severity))))

@@ -1,1 +1,1 @@
-"""The inputs of the rules: an ``inspection`` of one cluster, or a ``change`` between two."""
+"""The inputs of the rules, and helpers that ``check`` and ``diff`` share. Start with ``inspection`` or ``change``."""

@@ -1,4 +1,4 @@
-"""Which objects a change edits, and which line of them causes a finding."""
+"""Find the objects that a change edits, and the file and line that cause each finding."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -10,59 +10,65 @@ from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.loader.objects.precedence import identity_of
 
-# Where a finding does not know its cause, the first edit of these kinds is taken: they concern other objects' pods.
+# Edits of these kinds affect the pods of other objects, so the first one is blamed if a finding has no cause.
 FAR_REACHING = ("Node", "ResourceQuota", "LimitRange", "PriorityClass", "PersistentVolume", "StorageClass")
-LESSER_FIELDS = ("metadata", "image", "env", "status")  # named only where nothing else differs
+LESSER_FIELDS = ("metadata", "image", "env", "status")  # blamed only if nothing else differs
 
 
 class Edit(NamedTuple):
-    """The documents of one object; None on the side that lacks it."""
+    """The old and new document of one object; None on the side that lacks it."""
 
     old: Document | None
     new: Document | None
 
 
 class Edits(dict[Key, Edit]):
-    """The objects whose documents differ between *sides*; beside a snapshot those of the manifests count."""
+    """The objects whose documents differ between *sides*. A manifest takes precedence over a snapshot's copy."""
 
     def __init__(self, sides: Sides):
         old, new = _by_key(sides.old.objects), _by_key(sides.new.objects)
         keys = sorted(key for key in old | new if old.get(key) is not new.get(key))
         pairs = ((key, Edit(old.get(key), new.get(key))) for key in keys)
         super().__init__(
-            (key, one) for key, one in pairs if not (one.old and one.new and one.old.value == one.new.value)
+            (key, edit) for key, edit in pairs if not (edit.old and edit.new and edit.old.value == edit.new.value)
         )
         self.sides = sides
 
     def first(self, keys: Iterable[Key]) -> Key | None:
-        """The first of *keys* that is edited."""
+        """Return the first of *keys* that is edited, or None."""
         return next((key for key in keys if key in self), None)
 
     def removes(self, key: Key) -> bool:
-        """Whether the change takes the object with *key* away."""
+        """Return True if the change removes the object *key*."""
         return key in self and self[key].new is None
 
     def located(self, findings: Sequence[Finding]) -> list[Finding]:
-        """*findings* with their causes, files and lines; one without a cause takes that of another about its pods."""
+        """Fill in the cause, file and line of *findings*.
+
+        A finding without an edited cause inherits that of another finding about the same workload.
+        """
         known = [finding for finding in findings if finding.cause in self]
         by_workload = {key: finding for finding in reversed(known) for key in finding.workloads}
         return [self._located(finding, by_workload, known) for finding in findings]
 
     def _located(self, finding: Finding, by_workload: dict[Key, Finding], known: Sequence[Finding]) -> Finding:
+        """Locate one finding. *known* are those with an edited cause, which *by_workload* indexes."""
         if finding.file:
             return finding
         cause, path = finding.cause, finding.path
         if cause not in self:
-            others = [by_workload[key] for key in finding.workloads if key in by_workload]
-            if others and others[0].file:
-                return replace(finding, cause=others[0].cause, file=others[0].file, line=others[0].line)
-            cause, path = next(((other.cause, other.path) for other in others), (self.first(finding.workloads), ()))
-        far = [key for kind in FAR_REACHING for key in self if key[0] == kind]
-        cause = cause or min(far, key=lambda key: key[0] == "Node" and self[key].old is None, default=None)
+            related = [by_workload[key] for key in finding.workloads if key in by_workload]
+            if related and related[0].file:
+                return replace(finding, cause=related[0].cause, file=related[0].file, line=related[0].line)
+            cause, path = next(((other.cause, other.path) for other in related), (self.first(finding.workloads), ()))
+        wide_impact_edits = [key for kind in FAR_REACHING for key in self if key[0] == kind]
+        cause = cause or min(
+            wide_impact_edits, key=lambda key: key[0] == "Node" and self[key].old is None, default=None
+        )
         if cause is None:
-            growing = sorted(known, key=lambda other: other.rule != "requests")
+            requests_first = sorted(known, key=lambda other: other.rule != "requests")
             any_workload = self.first(key for key in self if key[0] in WORKLOADS)
-            cause, path = next(((other.cause, other.path) for other in growing), (any_workload, ()))
+            cause, path = next(((other.cause, other.path) for other in requests_first), (any_workload, ()))
         if cause is None:
             return replace(finding, cause=None)
         old, new = self[cause]
@@ -79,26 +85,28 @@ def _by_key(documents: Iterable[Document]) -> dict[Key, Document]:
 
 
 def pod_spec_path(kind: str) -> FieldPath:
-    """Where an object of *kind* has the spec of its pods; empty if it has none."""
+    """Return the path of the pod spec in an object of *kind*; empty if it has none."""
     if kind not in WORKLOADS:
         return ("spec",) if kind == "Pod" else ()
-    return ("spec", *(("jobTemplate", "spec") if kind == "CronJob" else ()), "template", "spec")
+    if kind == "CronJob":
+        return "spec", "jobTemplate", "spec", "template", "spec"
+    return "spec", "template", "spec"
 
 
 def at_path(value: Any, path: FieldPath) -> Any:
-    """The field of *value* at *path*; None where it is absent."""
+    """Return the nested field of *value* at *path*, or None if it is absent."""
     for step in path:
-        is_there = step in value if isinstance(value, dict) else isinstance(value, list) and step in range(len(value))
-        value = value[step] if is_there else None
+        exists = step in value if isinstance(value, dict) else isinstance(value, list) and step in range(len(value))
+        value = value[step] if exists else None
     return value
 
 
 def differing_path(old: Any, new: Any) -> FieldPath:
-    """The path of a field in which two values differ: the first that is not one of the lesser fields."""
+    """Return the path of the first field that differs, preferring one outside MINOR_FIELDS; empty if none."""
     steps: list[Any] = []
     if isinstance(old, dict) and isinstance(new, dict):
         steps = [name for name in {**new, **old} if old.get(name) != new.get(name)]
     elif isinstance(old, list) and isinstance(new, list):
-        steps = [index for index, (one, other) in enumerate(zip(old, new, strict=False)) if one != other]
+        steps = [index for index, (before, after) in enumerate(zip(old, new, strict=False)) if before != after]
     paths = [(step, *differing_path(at_path(old, (step,)), at_path(new, (step,)))) for step in steps]
     return min(paths, key=lambda path: any(step in LESSER_FIELDS for step in path), default=())

@@ -1,4 +1,4 @@
-"""One placed cluster as the rules of ``check`` see it: its pods in groups, permissions, paths and lines."""
+"""The input of the ``check`` rules: one placed cluster, with the analyses that several rules share."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -37,12 +37,16 @@ from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 T = TypeVar("T")
 # kubernetes.io/docs/concepts/configuration/secret, "ServiceAccount token Secrets"
 TOKEN_TYPE, TOKEN_OF = "kubernetes.io/service-account-token", "kubernetes.io/service-account.name"
-NO_TOKEN_SECRETS_SINCE = 24  # the feature LegacyServiceAccountTokenNoAutoGeneration
+NO_TOKEN_SECRETS_SINCE = 24  # minor release that enables LegacyServiceAccountTokenNoAutoGeneration
 SIMULATIONS = Budget(pod_runs=2_000, minimum=0, maximum=12)  # keeps check within seconds
 
 
 class Inspection:
-    """What is worked out of *placed* once for all rules; *objects* are its documents, of which the last one holds."""
+    """A placed cluster with lazily computed analyses, shared by all rules.
+
+    *objects* are the input documents. Of several with one key, the last manifest wins over earlier ones and over the
+    snapshot.
+    """
 
     def __init__(self, placed: Placed, objects: Iterable[Document]):
         self.placed, self.state, self.case, self.cluster = placed, placed.state, placed.case, placed.case.cluster
@@ -56,7 +60,7 @@ class Inspection:
 
     @cached_property
     def accounts(self) -> dict[Key, Mapping[str, object]]:
-        """The ServiceAccounts of the input, with what manifests apply to them."""
+        """The ServiceAccounts in the input, with manifests merged into live objects."""
         objects = (obj for obj, _ in self.cluster.access_objects if obj["kind"] == ACCOUNT)
         return {
             (ACCOUNT, obj["metadata"].get("namespace") or "default", obj["metadata"]["name"]): obj for obj in objects
@@ -64,12 +68,12 @@ class Inspection:
 
     @cached_property
     def side(self) -> Side:
-        """The cluster as the rules that ``diff`` shares take it."""
+        """The cluster in the form that the rules shared with ``diff`` take."""
         return Side(self.placed)
 
     @cached_property
     def autoscalers(self) -> dict[Key, Autoscaler]:
-        """That of each workload which has one."""
+        """The HPA of each workload that has one."""
         return {self.state.owners[row].full_key: autoscaler for row, autoscaler in autoscaled(self.state)}
 
     @cached_property
@@ -92,7 +96,7 @@ class Inspection:
 
     @cached_property
     def sweep(self) -> FailureSweep:
-        """Simulations of this cluster, which needs nodes."""
+        """The failure simulator for this cluster. It requires nodes."""
         return FailureSweep(Start(self.case, state=self.state))
 
     @cached_property
@@ -102,7 +106,10 @@ class Inspection:
 
     @cached_property
     def node_outages(self) -> dict[str, frozenset[Vertex]]:
-        """What the failure of each Ready node takes down. Failures that the screen cannot decide are simulated."""
+        """The objects that each Ready node's failure takes down, by node name.
+
+        A few failures that the quick screen cannot decide are simulated, within SIMULATIONS.
+        """
         if not self.has_all_nodes:
             return {}
         screen = self.sweep.screen
@@ -138,15 +145,23 @@ class Inspection:
 
     @cached_property
     def possible_nodes(self) -> dict[PodGroup, frozenset[str]]:
-        """The nodes that selectors, node affinity and tolerations allow, for CronJobs and groups without a node."""
-        return self._allowed_nodes([one for one in self.groups if not one.nodes or one.workload[0] == "CronJob"])
+        """The eligible nodes of CronJobs and of pod groups that have no scheduled pod."""
+        return self._allowed_nodes(
+            [group for group in self.groups if not group.nodes or group.workload[0] == "CronJob"]
+        )
 
     def _scheduled_among(self) -> dict[PodGroup, frozenset[str]]:
-        """The same for groups with pods that gxsim placed; the nodeName of such a pod is no rule, and hides them."""
+        """Return the eligible nodes of the groups whose pods gxsim placed.
+
+        Bare pods with a nodeName are skipped: gxsim set that name, so it is not a constraint.
+        """
         placed = (group for group in self.groups if not all(group.nodes.values()))
-        return self._allowed_nodes([one for one in placed if not (one.source[0] == "Pod" and one.template.node_name)])
+        return self._allowed_nodes(
+            [group for group in placed if not (group.source[0] == "Pod" and group.template.node_name)]
+        )
 
     def _allowed_nodes(self, groups: Sequence[PodGroup]) -> dict[PodGroup, frozenset[str]]:
+        """Return the names of the nodes that each group's selectors, node affinity and tolerations allow."""
         nodes, by_rules = self.cluster.nodes, dict[object, frozenset[str]]()
         for template, rules in ((group.template, group.node_rules) for group in groups):
             if rules not in by_rules:
@@ -159,7 +174,7 @@ class Inspection:
 
     @cached_property
     def users(self) -> Mapping[Subject, list[PodGroup]]:
-        """One group of each workload that runs under an account, by that; one with its token if there is one."""
+        """The pod groups that use each ServiceAccount, one per workload. Groups that mount the token come first."""
         users = defaultdict[Subject, dict[Key, PodGroup]](dict)
         for group in sorted(self.groups, key=lambda group: not group.has_token):
             if group.account:
@@ -168,35 +183,37 @@ class Inspection:
 
     @cached_property
     def failures(self) -> list[list[Failed]]:
-        """The checks of Pod Security that the pods of each workload fail."""
+        """The Pod Security violations, with one list per workload."""
         return failures_by_workload(self.cluster, self.groups, self.minor)
 
     @cached_property
     def restarts(self) -> Restarts:
-        """What the successor of each running pod would meet."""
+        """Whether each running pod could be recreated, and what would block it."""
         return judge_restarts(self.case, self.state, of_placement=True)
 
     def is_shipped(self, grant: Grant) -> bool:
-        """Whether *grant* is of Kubernetes or its distribution.
+        """Return True if *grant* ships with Kubernetes or its distribution.
 
-        Its names tell, or the labels of its binding, or that the binding is named after the shipped workloads that
-        alone use it. The last does not hold for cluster-admin, which only OpenShift gives to its components.
+        The signs are its names, the labels of its binding, or a binding named after the system workloads that alone use
+        it. The last sign does not count for cluster-admin, which only OpenShift gives to its components.
         """
         subject, binding = grant.subject, grant.binding
         document = self.documents.get(binding.full_key)
         labels = (at_path(document.value, ("metadata", "labels")) if document else None) or {}
         if is_shipped(grant) or (
-            subject.namespace == SYSTEM_NAMESPACE and any(one in labels for one in SHIPPED_LABELS)
+            subject.namespace == SYSTEM_NAMESPACE and any(label in labels for label in SHIPPED_LABELS)
         ):
             return True
         users = self.users.get(subject, ())
         if not users or subject.name == "default" or not all(group.is_shipped for group in users):
             return False
-        is_named_so = any(name in binding.name for name in (subject.name, *(group.workload[2] for group in users)))
-        return subject.namespace != SYSTEM_NAMESPACE or (is_named_so and not makes_account_admin(grant))
+        is_named_after_user = any(
+            name in binding.name for name in (subject.name, *(group.workload[2] for group in users))
+        )
+        return subject.namespace != SYSTEM_NAMESPACE or (is_named_after_user and not makes_account_admin(grant))
 
     def located(self, finding: Finding, places: Iterable[Place]) -> Finding:
-        """*finding* with the file and the line that ``locate`` gives."""
+        """Return *finding* with the file and line of the first of *places* that is in the input."""
         file, line = self.locate(places)
         return replace(finding, file=file, line=line)
 
@@ -205,7 +222,7 @@ class Inspection:
         return self.located(finding, [Place(finding.cause, finding.path)] if finding.cause else [])
 
     def locate(self, places: Iterable[Place]) -> tuple[str, int | None]:
-        """File and line of the first of *places* whose object is in the input; empty and None without one."""
+        """Return the file and line of the first of *places* whose object is in the input, or ("", None)."""
         place = next((place for place in places if place.key in self.documents), None)
         if place is None:
             return "", None
@@ -214,25 +231,25 @@ class Inspection:
         return self._lines[place]
 
     def locate_source(self, source: str) -> tuple[str, int | None]:
-        """The same of *source*, which is ``file:line``."""
+        """Split ``file:line`` into the file name to display and the line number, which is None if absent."""
         file, _, line = source.rpartition(":")
         if not line.isdigit():
             return source, None
         return self.case.file_names.get(file, file) if Path(file).is_absolute() else file, int(line)
 
     def once(self, function: Callable[["Inspection"], T]) -> T:
-        """``function(inspection)``, which is computed the first time only."""
+        """Return ``function(self)``, computed on the first call only."""
         if function not in self._computed:
             self._computed[function] = function(self)
         return cast(T, self._computed[function])
 
     def _token_secrets(self) -> Iterator[tuple[tuple[str, str], Subject]]:
-        """The Secrets with a token: those of the input, and those that an account lists as its own."""
+        """Yield ((namespace, name), ServiceAccount) for token Secrets in the input or listed by a ServiceAccount."""
         for (kind, namespace, name), document in self.documents.items():
             if kind == "Secret" and document.value.get("type") == TOKEN_TYPE:
                 if account := at_path(document.value, ("metadata", "annotations", TOKEN_OF)):
                     yield (namespace, name), Subject(ACCOUNT, str(account), namespace)
             elif kind == ACCOUNT and isinstance(secrets := document.value.get("secrets"), list):
                 names = (str(at_path(secret, ("name",))) for secret in secrets)
-                made = (secret for secret in names if secret.startswith(f"{name}-token"))
-                yield from (((namespace, secret), Subject(ACCOUNT, name, namespace)) for secret in made)
+                token_names = (secret for secret in names if secret.startswith(f"{name}-token"))
+                yield from (((namespace, secret), Subject(ACCOUNT, name, namespace)) for secret in token_names)

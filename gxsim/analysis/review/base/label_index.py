@@ -1,4 +1,4 @@
-"""Objects by their labels: which of them a selector matches, and which comes nearest where none does."""
+"""Match label selectors against many objects, and find the nearest miss of a selector that matches none."""
 
 import re
 from collections import defaultdict
@@ -12,15 +12,15 @@ from gxsim.kube.state.label_index import LabelIndex, headings_of_pod
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
 
-Namespaces = Collection[str] | None  # None: all
-ANYWHERE = "*"  # in place of a namespace
-NAME_LABELS = ("app.kubernetes.io/name", "app", "k8s-app", "name")  # that commonly say which program a pod runs
-SHORTEST_WORD = 3  # letters; shorter words that differ tell siblings apart, as in zone-a and zone-b
+Namespaces = Collection[str] | None  # None means all namespaces
+ANYWHERE = "*"  # wildcard namespace in the index
+NAME_LABELS = ("app.kubernetes.io/name", "app", "k8s-app", "name")  # labels that commonly name the application
+SHORTEST_WORD = 3  # Shorter words that differ tell siblings apart, as in zone-a and zone-b.
 _SEPARATORS = re.compile(r"[-_./]")
 
 
 class Member(NamedTuple):
-    """The object with *key*, or those pods of it that have these *labels* and this *template*."""
+    """An object that a selector can match, or the pods of a workload that share *labels* and *template*."""
 
     key: Key
     labels: Mapping[str, str]
@@ -28,29 +28,29 @@ class Member(NamedTuple):
 
 
 class Near(NamedTuple):
-    """A *member* that fails the *unmet* requirements of a selector; without any it is in another namespace."""
+    """An object that almost matches a selector. If no requirement is *unmet*, it is in another namespace."""
 
     member: Member
     unmet: tuple[Requirement, ...]
 
     @property
     def is_typo(self) -> bool:
-        """Whether it has each label that it fails in another spelling."""
-        return bool(self.unmet) and all(_other_spelling(one, self.member.labels) for one in self.unmet)
+        """Whether a misspelt label explains every unmet requirement."""
+        return bool(self.unmet) and all(_other_spelling(requirement, self.member.labels) for requirement in self.unmet)
 
     def __str__(self) -> str:
         name, labels = name_of(self.member.key), self.member.labels
         if not self.unmet:
             return f"{name} has these labels, in another namespace"
-        keys = [_other_spelling(one, labels) or one.key for one in self.unmet]
-        has = " and ".join(f"{key}={labels[key]}" if key in labels else f"no label {key}" for key in keys)
+        keys = [_other_spelling(requirement, labels) or requirement.key for requirement in self.unmet]
+        label_text = " and ".join(f"{key}={labels[key]}" if key in labels else f"no label {key}" for key in keys)
         if self.member.template and self.member.key[0] != "Pod" and not labels.keys() >= {*keys}:
-            return f"the pods of {name} have {has}"  # the workload itself often has the label that they lack
-        return f"{name} has {has}"
+            return f"the pods of {name} have {label_text}"  # the workload itself often has the label that they lack
+        return f"{name} has {label_text}"
 
 
 class Spellings:
-    """Finds among *words* those that differ from another by a typo, in a time that does not grow with their number."""
+    """An index of *words* for finding typos. Lookup time does not grow with the number of words."""
 
     def __init__(self, words: Iterable[str]):
         self._words = defaultdict[str, list[str]](list)
@@ -59,17 +59,21 @@ class Spellings:
                 self._words[variant].append(word)
 
     def like(self, word: str) -> list[str]:
+        """Return the indexed words that differ from *word* by a typo, sorted."""
         others = {other for variant in _variants(word) for other in self._words.get(variant, ())}
         return sorted(other for other in others if is_misspelt(word, other))
 
 
 def is_misspelt(word: str, other: str) -> bool:
-    """Whether two words differ by case, separators or one slip of the hand; a number or a short suffix is no slip."""
+    """Return True if two words differ only by case, separators or one keystroke.
+
+    Differences in digits or in a very short part do not count.
+    """
     if word == other or _variants(word).isdisjoint(_variants(other)):
         return False
     if _plain(word) == _plain(other):
         return True
-    parts, others = ({*_SEPARATORS.split(re.sub(r"\d", "", one))} for one in (word, other))
+    parts, others = ({*_SEPARATORS.split(re.sub(r"\d", "", text))} for text in (word, other))
     return max(map(len, parts ^ others), default=0) >= SHORTEST_WORD
 
 
@@ -78,75 +82,75 @@ def _plain(word: str) -> str:
 
 
 def _variants(word: str) -> set[str]:
-    """*word* whole, and without each one of its letters."""
+    """Return the normalised *word* and every variant of it with one character deleted."""
     plain = _plain(word)
     return {plain, *(plain[:at] + plain[at + 1 :] for at in range(len(plain)))}
 
 
 def _other_spelling(wanted: Requirement, labels: Mapping[str, str]) -> str:
-    """The key of that one of *labels* which *wanted* misspells; empty without one."""
+    """Return the key of the label that the requirement *wanted* misspells, or an empty string."""
     if wanted.operator != "In":
         return ""
     if wanted.key in labels:
-        return wanted.key * any(is_misspelt(value, labels[wanted.key]) for value in wanted.values)
+        return wanted.key if any(is_misspelt(value, labels[wanted.key]) for value in wanted.values) else ""
     keys = (key for key, value in labels.items() if value in wanted.values)
     return next((key for key in keys if is_misspelt(key, wanted.key) or {key, wanted.key} <= {*NAME_LABELS}), "")
 
 
 def selector_text(selector: LabelSelector | None) -> str:
-    """*selector* as ``kubectl -l`` takes it."""
+    """Format *selector* in the syntax of ``kubectl -l``."""
 
-    def text(one: Requirement) -> str:
-        if one.operator == "In" and len(one.values) == 1:
-            return f"{one.key}={one.values[0]}"
-        if one.values:
-            return f"{one.key} {one.operator.lower()} ({','.join(one.values)})"
-        return "!" * (one.operator == "DoesNotExist") + one.key
+    def text(requirement: Requirement) -> str:
+        if requirement.operator == "In" and len(requirement.values) == 1:
+            return f"{requirement.key}={requirement.values[0]}"
+        if requirement.values:
+            return f"{requirement.key} {requirement.operator.lower()} ({','.join(requirement.values)})"
+        return f"!{requirement.key}" if requirement.operator == "DoesNotExist" else requirement.key
 
     return "no labelSelector" if selector is None else ",".join(map(text, selector.requirements)) or "{}"
 
 
 class Labelled:
-    """The *members*, filed so that a selector is not held against all of them."""
+    """Objects indexed by label, so that a selector is tested only against likely matches."""
 
     def __init__(self, members: Iterable[Member]):
         self.members, self._index = [*members], LabelIndex()
-        for number, one in enumerate(self.members):
-            self._index.file(number, {*headings_of_pod(one.key[1], one.labels), *headings_of_pod(ANYWHERE, one.labels)})
+        for number, member in enumerate(self.members):
+            self._index.file(
+                number, {*headings_of_pod(member.key[1], member.labels), *headings_of_pod(ANYWHERE, member.labels)}
+            )
 
     def matching(self, selector: LabelSelector, namespaces: Namespaces) -> Iterator[Member]:
-        """The members in *namespaces* that *selector* matches."""
+        """Yield the members in *namespaces* that *selector* matches."""
         scope = next(iter(namespaces)) if namespaces is not None and len(namespaces) == 1 else ANYWHERE
         numbers = chain.from_iterable(self._index.filled(self._index.headings_of_selector(scope, selector)))
         members = (self.members[number] for number in numbers)
         return (
-            one for one in members if (namespaces is None or one.key[1] in namespaces) and selector.matches(one.labels)
+            member
+            for member in members
+            if (namespaces is None or member.key[1] in namespaces) and selector.matches(member.labels)
         )
 
     def nearest(self, selector: LabelSelector, namespaces: Namespaces, likely: Sequence[Member] = ()) -> Near | None:
-        """What comes nearest to a *selector* that matches nothing in *namespaces*.
+        """Return the nearest miss of a *selector* that matches nothing in *namespaces*, or None.
 
-        That is a member with a typo, else one of the *likely* ones, else one in another namespace, else one that fails
-        one of several requirements.
+        The order of preference is a member with a misspelt label, one of the *likely* members, a match in another
+        namespace, and a member that fails only one of several requirements.
         """
-        others = chain(
-            (one for other in self._respelt(selector) for one in islice(self.matching(other, namespaces), 1)),
-            islice(self.matching(selector, None), 1),
-            (
-                one
-                for rest in _less_one(selector)
-                if rest
-                for one in islice(self.matching(LabelSelector(rest), namespaces), 1)
-            ),
-        )
-        near = [
-            Near(member, tuple(one for one in selector.requirements if not one.matches(member.labels)))
-            for member in (*likely, *others)
+        candidates = list(likely)
+        for respelt in self._respelt(selector):
+            candidates += islice(self.matching(respelt, namespaces), 1)
+        candidates += islice(self.matching(selector, None), 1)
+        for remaining in filter(None, _less_one(selector)):
+            candidates += islice(self.matching(LabelSelector(remaining), namespaces), 1)
+        misses = [
+            Near(member, tuple(wanted for wanted in selector.requirements if not wanted.matches(member.labels)))
+            for member in candidates
         ]
-        return min(near, key=lambda one: not one.is_typo, default=None)
+        return min(misses, key=lambda miss: not miss.is_typo, default=None)
 
     def _respelt(self, selector: LabelSelector) -> Iterator[LabelSelector]:
-        """*selector* with one label at a time in a spelling that some member has."""
+        """Yield variants of *selector* in which one label has a similar spelling that some member uses."""
         for wanted, rest in zip(selector.requirements, _less_one(selector), strict=True):
             for value in wanted.values if wanted.operator == "In" else ():
                 labels = [(wanted.key, other) for other in self._spellings.like(value)]
@@ -155,7 +159,7 @@ class Labelled:
 
     @cached_property
     def _keys(self) -> Mapping[str, Collection[str]]:
-        """The keys under which each value stands."""
+        """The label keys under which each label value occurs."""
         keys = defaultdict[str, dict[str, None]](dict)
         for key, value in (label for member in self.members for label in member.labels.items()):
             keys[value][key] = None
@@ -167,5 +171,6 @@ class Labelled:
 
 
 def _less_one(selector: LabelSelector) -> list[tuple[Requirement, ...]]:
-    every = selector.requirements
-    return [every[:at] + every[at + 1 :] for at in range(len(every))]
+    """Return the selector's requirements with each one left out in turn."""
+    requirements = selector.requirements
+    return [requirements[:index] + requirements[index + 1 :] for index in range(len(requirements))]

@@ -1,4 +1,4 @@
-"""What network policies allow in one cluster, for ``check`` and for each side of ``diff``."""
+"""Evaluate the network policies of one cluster, for ``check`` and for each side of ``diff``."""
 
 from collections.abc import Container, Iterator, Sequence
 from functools import cached_property
@@ -43,7 +43,10 @@ class EntryDenial(NamedTuple):
 
 
 class NetworkSide:
-    """The connections of one cluster; *chosen* is as for ``Parties``."""
+    """The connections that the policies of one cluster allow.
+
+    *chosen* names the pods whose node gxsim chose; see ``ConnectionPeers``.
+    """
 
     def __init__(self, side: Side, chosen: Container[str] = ()):
         self.case, self.state, self.parties = side.placed.case, side.state, Parties(side.state, chosen)
@@ -51,19 +54,19 @@ class NetworkSide:
 
     @cached_property
     def graph(self) -> Graph:
-        """What needs what."""
+        """The dependency graph."""
         return graph_of(self.state, self.case.model)
 
     @cached_property
     def health(self) -> Health:
-        """That of a run in which nothing happens."""
+        """The health of all objects without any fault."""
         return health_at_rest(self.state, self.case.model)
 
     @cached_property
     def members_without_dns(self) -> set[str]:
-        """The keys of the workloads whose pods vote in a group, and may not look each other up."""
+        """The workloads whose pods are consensus members and cannot resolve each other's names."""
         links = self.health.own.voter_links.values()
-        return {workload_of(self.state, pod) for own in links for pod in own.without_dns}
+        return {workload_of(self.state, pod) for group_links in links for pod in group_links.without_dns}
 
     def party(self, vertex: Vertex) -> Party:
         """Return the workload or Service *vertex*; anything else is outside the pod network."""
@@ -76,8 +79,10 @@ class NetworkSide:
 
     def needs_dns(self, party: Party) -> bool:
         """Return True if the workload calls a Service, a host or its peers by name."""
-        removed = (need for need in self.graph.restrictions.removed if need.source == party.vertex)
-        calls = any(need.target.kind in (SERVICE, *HOSTS) for need in (*self.graph.needs(party.vertex), *removed))
+        removed = (dependency for dependency in self.graph.restrictions.removed if dependency.source == party.vertex)
+        calls = any(
+            dependency.target.kind in (SERVICE, *HOSTS) for dependency in (*self.graph.needs(party.vertex), *removed)
+        )
         return calls or party.key in self.members_without_dns
 
     def entry_calls(self, objects: Sequence[Document]) -> Iterator[EntryCall]:
@@ -110,7 +115,7 @@ class NetworkSide:
         return None if call.source is OUTSIDE else EntryDenial(connection.verdict, why)
 
     def own(self, party: Party) -> Party | None:
-        """The *party* of the other side as this one has it; None for a workload or Service that it lacks."""
+        """Return this cluster's version of *party*, which may come from the other side; None if it is missing here."""
         if party.vertex == self.connections.dns.vertex:
             return self.connections.dns
         if not party.vertex.namespace:
@@ -118,11 +123,14 @@ class NetworkSide:
         return self.parties.workloads.get(party.vertex) or self.parties.services.get(party.vertex)
 
     def connection(self, source: Party, target: Party, asked: PortSet | None) -> Connection | None:
-        """That between two parties of either side; None where this one lacks either, or its pods."""
-        one, other = self.own(source), self.own(target)
-        if not (one and other and one.ends and other.ends):
+        """Evaluate the connection from *source* to *target* on the ports *asked* (None for any).
+
+        Returns None if this cluster lacks either end or its pods.
+        """
+        local_source, local_target = self.own(source), self.own(target)
+        if not (local_source and local_target and local_source.ends and local_target.ends):
             return None
-        return connection_of(self.connections, self._written, source=one, target=other, asked=asked)
+        return connection_of(self.connections, self._written, source=local_source, target=local_target, asked=asked)
 
     @cached_property
     def _written(self) -> Written:
@@ -130,5 +138,5 @@ class NetworkSide:
 
 
 def key_of_policy(policy: NetworkPolicy) -> Key:
-    """Its key among the edits."""
+    """Return the kind, namespace and name of *policy*."""
     return policy.kind, policy.namespace, policy.name

@@ -1,18 +1,19 @@
-"""Predict whether the next pod of a workload is admitted and which nodes take it, for ``check`` and ``diff``."""
+"""Predict the next rollout or replacement pod of a workload: its surge limits, admission and eligible nodes."""
 
 from collections.abc import Hashable, Sequence
 from dataclasses import replace
 from functools import cached_property
+from math import ceil, floor
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.review.base.change import Side
-from gxsim.analysis.review.base.rollout_limits import rollout_bounds
 from gxsim.analysis.review.findings import Key
 from gxsim.kube.controllers.admission.admission import Admission, Refused
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.common.names import HASH_LABEL
+from gxsim.kube.controllers.workloads.deployment import bounds, resolve
 from gxsim.kube.scheduler import Framework, Profile, trial_state
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState
@@ -23,7 +24,49 @@ from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import NODE_CONDITIONS, PodTemplate, Toleration
 from gxsim.simulation.dependencies.build import zone_of
 
-FEW_NODES = 50  # with room on more, the pods of others are taken not to keep a pod from all of them; chosen
+FINE, SMALLER_SURGE, NO_SURGE, STUCK, NOT_REPLACED = range(5)  # how a quota affects a workload, from best to worst
+EFFECTS = {
+    SMALLER_SURGE: "the next rollout cannot fully surge",
+    NO_SURGE: "the next rollout cannot surge",
+    STUCK: "the next rollout stalls",
+    NOT_REPLACED: "failed pods are not replaced",
+}
+
+
+def workload_size(side: Side, key: Key) -> int:
+    """Return the desired number of pods: the replica count, or the scheduled pods of a DaemonSet."""
+    return len(side.pods[key]) if key[0] == "DaemonSet" else side.workloads[key].replicas
+
+
+def rollout_bounds(side: Side, key: Key, size: int | None = None) -> tuple[int, int]:
+    """Return (maxSurge, maxUnavailable) in pods for a rollout of the workload.
+
+    *size* replaces the workload's current number of pods.
+    """
+    workload, size = side.workloads[key].workload, workload_size(side, key) if size is None else size
+    if key[0] == "StatefulSet":
+        if not side.placed.case.model.control_plane.max_unavailable_stateful_set:
+            return 0, min(size, 1)
+        return 0, min(size, max(1, resolve(workload.max_unavailable, size, floor)))
+    if key[0] not in ("Deployment", "DaemonSet") or workload.update_strategy != "RollingUpdate":
+        return 0, size if workload.update_strategy == "Recreate" else min(size, 1)
+    if key[0] == "Deployment":
+        return bounds(size, workload.max_surge, workload.max_unavailable)
+    surge = resolve(workload.max_surge, size, ceil)
+    return surge, 0 if surge else min(size, max(1, resolve(workload.max_unavailable, size, ceil)))
+
+
+def rollout_effect(spare_pods: int, surge: int, unavailable: int) -> int:
+    """Classify a rollout with these *surge* and *unavailable* limits when only *spare_pods* more are admitted."""
+    if spare_pods >= surge:
+        return FINE
+    if spare_pods:
+        return SMALLER_SURGE
+    return NO_SURGE if unavailable else STUCK
+
+
+# Assumption: if more nodes than this have capacity for a pod, other workloads' pods do not block all of them.
+FEW_NODES = 50
 SELECTOR, TAINTS, SIZE, VOLUME = (
     "node selector or affinity",
     "taints or cordons",
@@ -33,7 +76,7 @@ SELECTOR, TAINTS, SIZE, VOLUME = (
 
 
 class Nodes:
-    """The nodes of one *side* that take a pod, each answer with one truth value for each node."""
+    """Finds the nodes that could host a pod if they were empty. Results are boolean masks over the nodes."""
 
     def __init__(self, side: Side):
         self.side, self.state = side, side.state
@@ -42,28 +85,28 @@ class Nodes:
 
     @cached_property
     def areas(self) -> dict[str, np.ndarray]:
-        """The name of each node and of its zone, empty without one."""
+        """Arrays with the ``node`` name and the ``zone`` of each node. The zone is empty if unknown."""
         nodes = self.state.nodes
         zones = [zone_of(node) for node in nodes]
         return {"node": np.array([node.name for node in nodes]), "zone": np.array(zones)}
 
-    def names(self, area: str, nodes: np.ndarray) -> set[str]:
-        """The names of *nodes*, or of their zones."""
-        return set(self.areas[area][nodes].tolist()) - {""}
+    def names(self, level: str, nodes: np.ndarray) -> set[str]:
+        """Return the distinct node or zone names of the nodes in the mask *nodes*."""
+        return set(self.areas[level][nodes].tolist()) - {""}
 
-    def is_one(self, area: str, nodes: np.ndarray) -> bool:
-        """Whether *nodes* are one node, or in one zone."""
-        names = self.areas[area][nodes]
+    def is_one(self, level: str, nodes: np.ndarray) -> bool:
+        """Return True if the mask *nodes* selects exactly one node or one zone, depending on *level*."""
+        names = self.areas[level][nodes]
         return bool(len(names) and names[0] and names[-1] == names[0] and (names == names[0]).all())
 
     def of_template(self, template: PodTemplate) -> dict[str, np.ndarray]:
-        """The nodes that each cause leaves to the pods of *template*, were they empty."""
+        """Return a mask of the nodes that pass each filter for *template*: selector, taints and size."""
         state, selection = self.state, (template.node_name, *template.node_selector.items(), template.node_affinity)
         if selection not in self._selected:
             self._selected[selection] = self._among([*allowed_nodes(template, state.nodes)])
         if template.tolerations not in self._tolerated:
             refusals = (first_untolerated(taints, template.tolerations) for taints in self._taints)
-            self._tolerated[template.tolerations] = np.array([refusal is None for refusal in refusals])
+            self._tolerated[template.tolerations] = np.array([rejection is None for rejection in refusals])
         fits = self._among(range(len(state.nodes)))
         for name, amount in template.requests.items():
             column = state.resource_index.get(name)
@@ -72,33 +115,39 @@ class Nodes:
         return {SELECTOR: self._selected[selection], TAINTS: tolerated, SIZE: fits}
 
     def of_pods(self, key: Key, template: PodTemplate) -> list[dict[str, np.ndarray]]:
-        """The same for the successors of a workload's pods, with their volumes: once for those that have the same."""
-        state, own = self.state, self.of_template(template)
-        of_pods = (state.templates[state.pod_template[pod]].lasting_claims for pod in self.side.pods[key])
-        claims = dict.fromkeys(of_pods) or ({template.lasting_claims: None} if key[0] == "CronJob" else {})
-        return [own | {VOLUME: self._reached(key[1], names)} for names in claims]
+        """Return the filter masks for the replacement pods of a workload, including the location of their volumes.
+
+        There is one entry per distinct set of PVCs.
+        """
+        state, masks = self.state, self.of_template(template)
+        pod_claims = (state.templates[state.pod_template[pod]].lasting_claims for pod in self.side.pods[key])
+        claims = dict.fromkeys(pod_claims) or ({template.lasting_claims: None} if key[0] == "CronJob" else {})
+        return [masks | {VOLUME: self._reached(key[1], names)} for names in claims]
 
     def stranded(self, key: Key, template: PodTemplate) -> list[int]:
-        """The pods of a workload whose successors no node takes."""
-        state, left = self.state, nodes_left(self.of_template(template))
+        """Return the workload's pods whose replacement from *template* would fit on no node."""
+        state, eligible = self.state, nodes_left(self.of_template(template))
         claims = {pod: state.templates[state.pod_template[pod]].lasting_claims for pod in self.side.pods[key]}
-        return [pod for pod, names in claims.items() if not (left & self._reached(key[1], names)).any()]
+        return [pod for pod, names in claims.items() if not (eligible & self._reached(key[1], names)).any()]
 
     @cached_property
     def _taints(self) -> list[list[Taint]]:
-        """Those of each node but for its conditions, which pass."""
+        """The taints of each node, including a cordon. Taints for node conditions are transient and left out."""
         cordon = Taint(key=CORDON, value="", effect="NoSchedule")
-        return [
-            [*(one for one in node.taints if not one.key.startswith(NODE_CONDITIONS)), *[cordon] * node.unschedulable]
-            for node in self.state.nodes
-        ]
+        by_node = []
+        for node in self.state.nodes:
+            taints = [taint for taint in node.taints if not taint.key.startswith(NODE_CONDITIONS)]
+            by_node.append([*taints, cordon] if node.unschedulable else taints)
+        return by_node
 
     def _among(self, rows: Sequence[int]) -> np.ndarray:
+        """Convert distinct node row indices to a mask."""
         nodes = np.zeros(len(self.state.nodes), bool)
         nodes[slice(None) if len(rows) == len(nodes) else rows] = True
         return nodes
 
     def _reached(self, namespace: str, claims: Sequence[str]) -> np.ndarray:
+        """Return a mask of the nodes that can reach the volumes of all these PVCs."""
         storage, nodes = self.state.storage, np.ones(len(self.state.nodes), bool)
         for claim in filter(None, (storage.claims.get(f"{namespace}/{name}") for name in claims)):
             if (volume := storage.volumes.get(claim.volume)) and volume.node_affinity:
@@ -106,18 +155,18 @@ class Nodes:
         return nodes
 
 
-def nodes_left(causes: dict[str, np.ndarray]) -> np.ndarray:
-    """Whether all *causes* leave each node to a pod."""
-    return np.logical_and.reduce([*causes.values()])
+def nodes_left(masks: dict[str, np.ndarray]) -> np.ndarray:
+    """Return a mask of the nodes that pass every filter."""
+    return np.logical_and.reduce([*masks.values()])
 
 
-def narrowest_cause(causes: dict[str, np.ndarray]) -> str:
-    """Return the cause that leaves the fewest nodes."""
-    return min(causes, key=lambda cause: causes[cause].sum())
+def narrowest_cause(masks: dict[str, np.ndarray]) -> str:
+    """Return the name of the filter that the fewest nodes pass."""
+    return min(masks, key=lambda name: masks[name].sum())
 
 
 class Places:
-    """How many more pods of a template fit on the nodes of *state*, by requests, node selectors and taints alone."""
+    """Counts how many more pods of a template fit, considering only requests, node selection and taints."""
 
     def __init__(self, state: ClusterState):
         self.state, self.free = state, np.maximum(state.allocatable - state.requested, 0)
@@ -126,7 +175,7 @@ class Places:
         self._places = dict[Hashable, tuple[NDArray[np.int64], int]]()
 
     def of(self, template: PodTemplate) -> tuple[NDArray[np.int64], int]:
-        """The number on each node, and their sum."""
+        """Return how many more pods of *template* fit on each node, and the total."""
         rules = (template.node_name, *template.node_selector.items(), template.node_affinity, template.tolerations)
         key = (rules, *template.requests.items())
         if rules not in self._allowed:
@@ -134,13 +183,13 @@ class Places:
         if key not in self._places:
             known = {name: amount for name, amount in template.requests.items() if name in self.state.resource_index}
             requests = self.state.requests_of(template, known)
-            places = (self.free[:, requests > 0] // requests[requests > 0]).min(axis=1) * self._allowed[rules]
-            self._places[key] = places, int(places.sum())
+            slots = (self.free[:, requests > 0] // requests[requests > 0]).min(axis=1) * self._allowed[rules]
+            self._places[key] = slots, int(slots.sum())
         return self._places[key]
 
 
 class Surges:
-    """The first pods of the next rollouts of Deployments on one *side*."""
+    """Predicts whether the first surge pod of a Deployment's next rollout can be scheduled."""
 
     def __init__(self, side: Side):
         self.side, self._places = side, Places(side.state)
@@ -150,14 +199,14 @@ class Surges:
         return Framework(trial_state(self.side.state), self.side.placed.framework.profile)
 
     def is_needed(self, key: Key) -> bool:
-        """Whether the rollout of *key* takes no pod down before a new one is ready."""
+        """Return True if the rollout of *key* must surge, because it may take no pod down first."""
         if key[0] != "Deployment" or not self.side.pods.get(key):
             return False
         surge, unavailable = rollout_bounds(self.side, key)
         return surge > 0 and not unavailable
 
     def nodes_with_room(self, key: Key) -> int:
-        """How many nodes take a pod of *key* by its requests, selectors and tolerations alone."""
+        """Count the nodes that fit one more pod of *key*, considering only requests, node selection and taints."""
         return int(np.count_nonzero(self._places.of(self.side.workloads[key].template)[0]))
 
     def may_be_stuck(self, key: Key) -> bool:
@@ -165,7 +214,7 @@ class Surges:
         return self.nodes_with_room(key) <= max(FEW_NODES, len(self.side.pods[key]))
 
     def is_stuck(self, key: Key) -> bool:
-        """Whether that pod is needed and stays Pending, even if it may preempt others."""
+        """Return True if the rollout needs a surge pod and that pod stays Pending even with preemption."""
         if not self.is_needed(key):
             return False
         framework, template = self._framework, self.side.workloads[key].template
@@ -183,9 +232,12 @@ def describe_stuck_rollout(*, has_node_autoscaler: bool) -> tuple[str, str]:
 
 
 def next_pod_denial(state: ClusterState, admission: Admission, owner: int) -> Denial | None:
-    """Why one more pod of *owner* would be refused, unless by Pod Security, which has a rule of its own."""
+    """Return why admission would reject one more pod of *owner* (a row index), or None.
+
+    Pod Security is ignored, because it has its own rule.
+    """
     try:
         admission.check_pod(state, state.owners[owner].name, state.owners[owner].template, now=0.0, owner=owner)
-    except Refused as refusal:
-        return None if refusal.denial.rule == POD_SECURITY else refusal.denial
+    except Refused as rejection:
+        return None if rejection.denial.rule == POD_SECURITY else rejection.denial
     return None

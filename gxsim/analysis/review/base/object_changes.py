@@ -84,6 +84,10 @@ def _changed_fields(kind: str, old: Document, new: Document) -> Iterator[FieldCh
 
 
 def _differences(old: Any, new: Any, path: FieldPath, *, compares_status: bool) -> Iterator[tuple[FieldPath, Any, Any]]:
+    """Yield (path, old value, new value) for each differing leaf.
+
+    The status is skipped unless *compares_status* is set, in which case only ``allocatable`` is compared.
+    """
     if old == new or (len(path) == 2 and path[0] == "metadata" and path[1] not in COMPARED_METADATA):
         return
     if path in IGNORED_PATHS:

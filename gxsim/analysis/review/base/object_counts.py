@@ -1,4 +1,4 @@
-"""How many more objects quotas admit of those that rollouts and runs make, and that stay when these are over."""
+"""Check object-count quotas against the ReplicaSets, ControllerRevisions, Jobs and pods that workloads accumulate."""
 
 from collections import Counter
 from typing import NamedTuple
@@ -14,7 +14,7 @@ from gxsim.model.k8s.denial import Denial
 
 PODS, SETS, JOBS = "count/pods", "count/replicasets.apps", "count/jobs.batch"
 REVISIONS = "count/controllerrevisions.apps"
-# What each rollout or run of a workload makes, by the kind of that.
+# By workload kind, the quota resource and the kind of the object that each rollout or run creates.
 MADE = {
     "Deployment": (SETS, "ReplicaSet"),
     "StatefulSet": (REVISIONS, "ControllerRevision"),
@@ -24,7 +24,7 @@ MADE = {
 
 
 class Room(NamedTuple):
-    """So many objects are *present*, and so many *more* are admitted, until the *denial*."""
+    """How many objects are *present*, how many *more* a quota admits, and the *denial* of the one after that."""
 
     present: int
     more: int
@@ -32,12 +32,12 @@ class Room(NamedTuple):
 
 
 class ObjectCounts:
-    """The lasting objects of each namespace: also empty ReplicaSets, and Jobs and pods that are over."""
+    """Object counts per namespace, including empty ReplicaSets and finished Jobs and pods."""
 
     def __init__(self, inspection: Inspection, admission: Admission):
         self.inspection, self.quotas, state = inspection, admission.quotas, inspection.state
         self._all, self._passing = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
-        self._own = Counter[int]()  # by the row of the workload
+        self._own = Counter[int]()  # by the workload's row index
         for row, owner in enumerate(state.owners):
             if counts_as(owner, "ReplicaSet") or counts_as(owner, "Job"):
                 key = owner.namespace, JOBS if owner.kind == "Job" else SETS
@@ -55,13 +55,13 @@ class ObjectCounts:
             self._passing[key] += bool(state.pod_terminating[pod])
 
     def room(self, namespace: str, resource: str) -> Room | None:
-        """The room for objects of *resource*; None where no quota counts them.
+        """Return the headroom for the quota *resource* in *namespace*, or None if no quota limits it.
 
-        The status of a quota also counts what a snapshot leaves out.
+        The quota's status is used too, because it counts objects that a snapshot leaves out.
         """
         if not (quotas := counting(self.quotas.get(namespace, {}).values(), resource)):
             return None
-        used = (self._field(("ResourceQuota", namespace, one.name), "status", "used", resource) for one in quotas)
+        used = (self._field(("ResourceQuota", namespace, quota.name), "status", "used", resource) for quota in quotas)
         shown = [int(text) for text in map(str, used) if text.isdecimal() and resource != PODS]
         present = max([self._all[namespace, resource], *shown]) - self._passing[namespace, resource]
         more = max(0, min(int(quota.hard[resource].value) for quota in quotas) - present)
@@ -69,7 +69,7 @@ class ObjectCounts:
         return Room(present, more, denial) if denial else None
 
     def still_kept(self, row: int) -> int:
-        """How many more objects the workload in *row* keeps between its rollouts or runs, once its history is full."""
+        """Return how many more objects the workload in *row* will retain before its history limit is reached."""
         owner = self.inspection.state.owners[row]
         if cron := owner.workload.cron:
             kept = cron.successful_history if owner.workload.ttl_s is None else 0
@@ -85,7 +85,7 @@ class ObjectCounts:
 
 
 def _passes(owner: Owner) -> bool:
-    """Whether *owner* is a Job that may be deleted before the next run of a CronJob."""
+    """Return True if *owner* is a Job that may be deleted before the next run of a CronJob."""
     workload = owner.workload
-    is_of_run = owner.parent != NO_OWNER and not workload.finished
-    return owner.kind == "Job" and (workload.ttl_s is not None or is_of_run)
+    is_active_run = owner.parent != NO_OWNER and not workload.finished
+    return owner.kind == "Job" and (workload.ttl_s is not None or is_active_run)

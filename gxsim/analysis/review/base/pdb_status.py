@@ -1,4 +1,4 @@
-"""What the disruption budgets of a workload allow once all its pods are ready."""
+"""Compute how many evictions the PDBs of a workload allow once all its pods are ready."""
 
 from typing import NamedTuple
 
@@ -23,9 +23,9 @@ BUDGET = "PodDisruptionBudget"
 
 
 class Guard(NamedTuple):
-    """The *budgets* of a workload allow so many evictions at once of the *pods* that they cover, if all are ready.
+    """The PDBs of a workload, and how many of the *pods* that they cover are *allowed* to be evicted at once.
 
-    It *is_ambiguous* where one pod has several. *failure* is why the disruption controller cannot count the pods.
+    It *is_ambiguous* if a pod matches several PDBs. *failure* says why the disruption controller cannot count the pods.
     """
 
     budgets: tuple[PodDisruptionBudget, ...]
@@ -36,17 +36,17 @@ class Guard(NamedTuple):
 
     @property
     def keys(self) -> list[Key]:
-        return [(BUDGET, one.namespace, one.name) for one in self.budgets]
+        return [(BUDGET, pdb.namespace, pdb.name) for pdb in self.budgets]
 
     @property
     def written(self) -> str:
-        """``minAvailable 2``, of each budget."""
-        return listed([" ".join(map(str, bound_of(one))) for one in self.budgets])
+        """The limits of the PDBs as text, such as ``minAvailable 2``."""
+        return listed([" ".join(map(str, bound_of(pdb))) for pdb in self.budgets])
 
     @property
     def fix(self) -> str:
-        """Say how to let drains proceed."""
-        names = listed([budget.name for budget in self.budgets])
+        """The remediation that lets drains proceed."""
+        names = listed([pdb.name for pdb in self.budgets])
         if self.is_ambiguous:
             return f"Change PDBs {names} so that each pod matches only one"
         if self.failure or not self.pods:
@@ -55,8 +55,8 @@ class Guard(NamedTuple):
 
     @property
     def refusal(self) -> str:
-        """Which budgets allow no eviction, and why."""
-        names = listed([one.name for one in self.budgets])
+        """A sentence on which PDBs allow no eviction, and why."""
+        names = listed([pdb.name for pdb in self.budgets])
         budgets = f"PDBs {names} allow" if self.budgets[1:] else f"PDB {names} allows"
         if self.is_ambiguous:
             return f"{budgets} no eviction: a pod may have only one PDB"
@@ -66,20 +66,20 @@ class Guard(NamedTuple):
         return f"{budgets} no eviction: {self.written} of {self.pods}"
 
 
-def bound_of(budget: PodDisruptionBudget) -> tuple[str, int | str]:
-    """The field that *budget* sets, and its value."""
-    if budget.max_unavailable is None:
-        return "minAvailable", budget.min_available or 0
-    return "maxUnavailable", budget.max_unavailable
+def bound_of(pdb: PodDisruptionBudget) -> tuple[str, int | str]:
+    """Return the name and value of the PDB's limit, such as ("minAvailable", 2)."""
+    if pdb.max_unavailable is None:
+        return "minAvailable", pdb.min_available or 0
+    return "maxUnavailable", pdb.max_unavailable
 
 
-def allowed_of(budget: PodDisruptionBudget, pods: int) -> int:
-    """How many of so many ready *pods* *budget* lets go at once."""
-    return max(0, pods - desired_healthy(budget, pods))
+def allowed_of(pdb: PodDisruptionBudget, pods: int) -> int:
+    """Return how many of *pods* ready pods the PDB allows to be evicted at once."""
+    return max(0, pods - desired_healthy(pdb, pods))
 
 
 def guard_of(side: Side, key: Key) -> Guard:
-    """The guard of the workload *key*; of one that runs no pod, as its template is written."""
+    """Return the PDB coverage of a workload. One without scheduled pods is evaluated from its template."""
     state, pods, owner = side.state, side.pods.get(key, []), side.workloads.get(key)
     if not pods and owner and owner.replicas:
         return _guard(side, [selecting(state, key[1], owner.workload.template.labels)], owner.replicas)
@@ -87,45 +87,52 @@ def guard_of(side: Side, key: Key) -> Guard:
 
 
 def guard_of_pods(side: Side, pods: list[int]) -> Guard:
-    """The guard of the pods in these rows."""
+    """Return the PDB coverage of *pods* (row indices)."""
     templates = (side.state.templates[row] for row in dict.fromkeys(side.state.pod_template[pods].tolist()))
-    return _guard(side, [selecting(side.state, one.namespace, one.labels) for one in templates], len(pods))
+    return _guard(
+        side, [selecting(side.state, template.namespace, template.labels) for template in templates], len(pods)
+    )
 
 
-def strictest(side: Side, guard: Guard) -> Guard:
-    """The guard of that one budget of *guard* which allows least."""
-    alone = (_guard(side, [[budget]], guard.pods) for budget in guard.budgets)
-    return min(alone, key=lambda one: one.allowed) if guard.budgets[1:] else guard
+def strictest(side: Side, coverage: Guard) -> Guard:
+    """Reduce *coverage* to its one PDB that allows the fewest evictions."""
+    alone = (_guard(side, [[pdb]], coverage.pods) for pdb in coverage.budgets)
+    return min(alone, key=lambda single: single.allowed) if coverage.budgets[1:] else coverage
 
 
-def _guard(side: Side, of_pods: list[list[PodDisruptionBudget]], pods: int) -> Guard:
-    budgets = tuple({id(budget): budget for own in of_pods for budget in own}.values())
-    if not budgets:
+def _guard(side: Side, pdbs_by_template: list[list[PodDisruptionBudget]], pods: int) -> Guard:
+    """Build the coverage of so many *pods* from the PDBs that match each of their templates."""
+    pdbs = tuple({id(pdb): pdb for matching in pdbs_by_template for pdb in matching}.values())
+    if not pdbs:
         return Guard((), pods, pods)
-    expected, failures = zip(*(_expected(side, budget) for budget in budgets), strict=True)
+    expected, failures = zip(*(_expected(side, pdb) for pdb in pdbs), strict=True)
     # The API refuses to evict a pod that has more than one budget (pkg/registry/core/pod/storage/eviction.go).
-    is_ambiguous, failure = any(own[1:] for own in of_pods), max(failures)
-    allowed = 0 if is_ambiguous or failure else min(map(allowed_of, budgets, expected))
-    return Guard(budgets, allowed, max(expected), is_ambiguous, failure)
+    is_ambiguous, failure = any(matching[1:] for matching in pdbs_by_template), max(failures)
+    allowed = 0 if is_ambiguous or failure else min(map(allowed_of, pdbs, expected))
+    return Guard(pdbs, allowed, max(expected), is_ambiguous, failure)
 
 
-def _expected(side: Side, budget: PodDisruptionBudget) -> tuple[int, str]:
-    """How many pods *budget* expects once each workload has its replicas, and why it cannot tell."""
-    state, selector = side.state, budget.selector
-    owners = side.in_namespace.get(budget.namespace, ())
-    whole = {one.full_key: one for one in owners if selector and selector.matches(one.workload.template.labels)}
-    replicas = sum(one.replicas for one in whole.values() if one.kind in WITH_REPLICAS)
-    if goes_by_scale(budget):
-        status, daemons = budget_status(state, budget), [] if state.nodes else _daemon_sets(state, set(whole))
+def _expected(side: Side, pdb: PodDisruptionBudget) -> tuple[int, str]:
+    """Return how many pods the PDB expects once all workloads are at full size, and why it cannot count them."""
+    state, selector = side.state, pdb.selector
+    owners = side.in_namespace.get(pdb.namespace, ())
+    selected = {
+        owner.full_key: owner for owner in owners if selector and selector.matches(owner.workload.template.labels)
+    }
+    replicas = sum(owner.replicas for owner in selected.values() if owner.kind in WITH_REPLICAS)
+    if goes_by_scale(pdb):
+        status, daemons = budget_status(state, pdb), [] if state.nodes else _daemon_sets(state, set(selected))
         failure = status.failure or without_scale(state, set(daemons), any_static=False)
         return max(status.expected_pods, replicas), failure
-    covered = roots(state)[state.pod_active & np.isin(state.pod_template, covered_templates(state, budget))].tolist()
+    covered = roots(state)[state.pod_active & np.isin(state.pod_template, covered_templates(state, pdb))].tolist()
     keys = (None if row == NO_OWNER else state.owners[row].full_key for row in covered)
-    lasting = (key for key in keys if key is None or key[0] not in TO_AN_END)
-    return replicas + sum(key is None or key not in whole or key[0] not in WITH_REPLICAS for key in lasting), ""
+    long_running = (key for key in keys if key is None or key[0] not in TO_AN_END)
+    return replicas + sum(key is None or key not in selected or key[0] not in WITH_REPLICAS for key in long_running), ""
 
 
 def _daemon_sets(state: ClusterState, keys: set[Key]) -> list[int]:
-    """The rows of the DaemonSets among *keys*, which have pods once there is a node."""
-    own = {key for key in keys if key[0] == "DaemonSet"}
-    return [row for row, owner in enumerate(state.owners) if owner.full_key in own] if own else []
+    """Return the row indices of the DaemonSets among *keys*. They have pods as soon as there is a node."""
+    daemon_set_keys = {key for key in keys if key[0] == "DaemonSet"}
+    return (
+        [row for row, owner in enumerate(state.owners) if owner.full_key in daemon_set_keys] if daemon_set_keys else []
+    )

@@ -1,4 +1,4 @@
-"""The pods that selectors can match: those that exist, and those that the workloads of the input would make."""
+"""Index the pods that selectors can match: existing pods, and those that workloads would create."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -10,9 +10,9 @@ from gxsim.kube.state import ClusterState
 from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL
 from gxsim.model.k8s.selectors import LabelSelector
 
-# Labels that controllers give to pods and that no template has: kubernetes.io/docs/reference/labels-annotations-taints
+# Labels that controllers add to pods. Source: kubernetes.io/docs/reference/labels-annotations-taints
 POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name"
-_OF_JOB = ("job-name", "controller-uid", *(f"batch.kubernetes.io/{one}" for one in ("job-name", "controller-uid")))
+_OF_JOB = ("job-name", "controller-uid", "batch.kubernetes.io/job-name", "batch.kubernetes.io/controller-uid")
 ADDED_LABELS = {
     "Deployment": (HASH_LABEL,),
     "DaemonSet": (REVISION_LABEL,),
@@ -24,21 +24,22 @@ _ANY_ADDED = frozenset(label for labels in ADDED_LABELS.values() for label in la
 
 
 class Selectable(Labelled):
-    """A member for the template of each workload of *state*, one for pods with other labels, and the *further* ones.
+    """One member per workload template and per distinct set of pod labels, plus the *further* members.
 
-    ``first`` has the first member of each workload or bare pod, ``pods`` the names of its pods, and ``nodes`` the node
-    of each that has one, with whether a snapshot says so.
+    All attributes are keyed by workload or bare pod. ``first`` is its first member, ``pods`` lists its pod names, and
+    ``nodes`` lists (node name, whether a snapshot shows the pod there) for its scheduled pods.
     """
 
     def __init__(self, state: ClusterState, further: Sequence[Member] = ()):
         known = {workload.full_key: workload for workload in state.cluster.workloads}
-        templates = [(key, one.template) for key, one in known.items() if one.owner_key not in known]
+        templates = [(key, workload.template) for key, workload in known.items() if workload.owner_key not in known]
         self.pods = defaultdict[Key, list[str]](list)
         self.nodes = defaultdict[Key, list[tuple[str, bool]]](list)
         for key, name, template, node, is_real in active_pods(state):
             templates.append((key, template))
             self.pods[key].append(name)
-            self.nodes[key] += [(node, is_real)] * bool(node)
+            if node:
+                self.nodes[key].append((node, is_real))
         members: dict[object, Member] = {}
         for key, template in dict.fromkeys(templates):
             labels = template.labels
@@ -49,21 +50,28 @@ class Selectable(Labelled):
             self.first.setdefault(member.key, member)
 
     def selected(self, selector: LabelSelector | None, namespaces: Namespaces) -> Iterator[Member]:
-        """The members that *selector* matches, or may match once their controller has added its labels."""
+        """Yield the members that *selector* matches, or may match once their controller has added its labels."""
         if selector is None:
             return
         yield from self.matching(selector, namespaces)
-        if added := [one for one in selector.requirements if one.key in _ANY_ADDED]:
-            rest = LabelSelector(tuple(one for one in selector.requirements if one not in added))
-            names = [name.rpartition("-")[0] for one in added if one.key == POD_NAME_LABEL for name in one.values]
+        if added := [requirement for requirement in selector.requirements if requirement.key in _ANY_ADDED]:
+            rest = LabelSelector(
+                tuple(requirement for requirement in selector.requirements if requirement not in added)
+            )
+            names = [
+                name.rpartition("-")[0]
+                for requirement in added
+                if requirement.key == POD_NAME_LABEL
+                for name in requirement.values
+            ]
             for member in self.matching(rest, namespaces):
                 lacking = {*ADDED_LABELS.get(member.key[0], ())} - member.labels.keys()
-                if all(one.key in lacking for one in added) and (not names or member.key[2] in names):
+                if all(requirement.key in lacking for requirement in added) and (not names or member.key[2] in names):
                     yield member
 
     def selects_any(self, selector: LabelSelector | None, namespaces: Namespaces) -> bool:
         return any(self.selected(selector, namespaces))
 
     def named(self, key: Key) -> list[Member]:
-        """The workload that has the namespace and the name in *key*, if there is one."""
+        """List the workloads of any kind that have the namespace and name in *key*."""
         return [self.first[kind, *key[1:]] for kind in ADDED_LABELS if (kind, *key[1:]) in self.first]

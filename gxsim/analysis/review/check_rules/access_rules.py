@@ -1,4 +1,4 @@
-"""Findings on permissions as they are: grants to all, paths to cluster-admin, subjects with too much power."""
+"""Report risky RBAC permissions, roles bound to broad groups, and privilege escalation paths to cluster-admin."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -66,16 +66,17 @@ PATH_STEPS = TableSchema(
 
 
 def open_grant_findings(inspection: Inspection) -> Iterator[Finding]:
-    """What bindings give to all callers, to all accounts, or to the account of pods that name none."""
+    """Report roles bound to all users, all ServiceAccounts or a default ServiceAccount."""
     for subject, grants in _own_grants(inspection):
-        yield from grant_findings(inspection, subject, grants) if is_open(subject) else ()
+        if is_open(subject):
+            yield from grant_findings(inspection, subject, grants)
 
 
 def power_findings(inspection: Inspection) -> Iterator[Finding]:
-    """The powers of all other subjects; those with the worst one first."""
-    own = [(subject, grants) for subject, grants in _own_grants(inspection) if not is_open(subject)]
-    worst = {subject: min(map(_damage, Holder(grants).holdings()), default=()) for subject, grants in own}
-    for subject, grants in sorted(own, key=lambda pair: worst[pair[0]]):
+    """Report the risky permissions of specific subjects, worst first. Those expected of an add-on are only info."""
+    subjects = [(subject, grants) for subject, grants in _own_grants(inspection) if not is_open(subject)]
+    worst = {subject: min(map(_damage, Holder(grants).holdings()), default=()) for subject, grants in subjects}
+    for subject, grants in sorted(subjects, key=lambda pair: worst[pair[0]]):
         add_ons = {classify_add_on(group) for group in inspection.users.get(subject, ())}
         needs_access = bool(add_ons) and all(add_on and add_on.needs_api_access for add_on in add_ons)
         for finding in grant_findings(inspection, subject, grants):
@@ -85,7 +86,7 @@ def power_findings(inspection: Inspection) -> Iterator[Finding]:
 
 
 def escalation_findings(inspection: Inspection) -> Iterator[Finding]:
-    """The user's workloads with a path to cluster-admin, the shortest first."""
+    """Report the user's workloads that can escalate to cluster-admin, shortest path first."""
     paths = (path for path in inspection.escalation.paths.values() if not path.group.is_shipped)
     for path in sorted(paths, key=lambda path: len(path.sentences)):
         finding = inspection.located(path_finding(path), _telling_places(path))
@@ -96,55 +97,64 @@ def escalation_findings(inspection: Inspection) -> Iterator[Finding]:
 
 
 def is_open(subject: Subject) -> bool:
-    """Whether callers get the permissions of *subject* without asking for them."""
+    """Return True if callers get the permissions of *subject* implicitly: a broad group or a default ServiceAccount."""
     return is_broad(subject) or (subject.kind, subject.name) == (ACCOUNT, "default")
 
 
 def _own_grants(inspection: Inspection) -> Iterator[tuple[Subject, list[Grant]]]:
+    """Yield each subject with its grants, excluding those that ship with the cluster."""
     for subject, grants in inspection.own_grants.items():
         yield subject, [grant for grant in grants if not inspection.is_shipped(grant)]
 
 
 def _damage(holding: Holding) -> tuple[bool, int]:
+    """Return a sort key that puts cluster-wide and riskier privileges first."""
     return bool(holding.grant.namespace) or holding.power is WILDCARD, POWERS.index(holding.power)
 
 
 def grant_findings(inspection: Inspection, subject: Subject, grants: Sequence[Grant]) -> Iterator[Finding]:
-    """A finding for each power that *grants* give to *subject*, and for each other binding of an open one."""
+    """Report each risky permission that *grants* give to *subject*, and any other role of an implicit subject."""
     holdings = Holder(grants).holdings()
-    for same in by_power(holdings):
-        yield inspection.located(power_finding(inspection, subject, same), _places(subject, same[0].grant))
-    powerful = {holding.grant.binding for holding in holdings}
+    for privilege_holdings in by_power(holdings):
+        yield inspection.located(
+            power_finding(inspection, subject, privilege_holdings), _places(subject, privilege_holdings[0].grant)
+        )
+    risky_bindings = {holding.grant.binding for holding in holdings}
     for binding, grant in {grant.binding: grant for grant in grants if is_open(subject)}.items():
-        if binding not in powerful and not binding.name.startswith(("system:", "kubeadm:")):
+        if binding not in risky_bindings and not binding.name.startswith(("system:", "kubeadm:")):
             yield inspection.located(open_finding(inspection, subject, grant), _places(subject, grant))
 
 
 def _places(subject: Subject, grant: Grant) -> Sequence[Place]:
+    """List the locations of *grant*, with the binding first for an implicit subject and the rule first otherwise."""
     return places_of(grant)[:: -1 if is_open(subject) else 1]
 
 
 def by_power(holdings: Iterable[Holding]) -> Iterator[list[Holding]]:
-    """*holdings*, which are sorted by power, in a list for each; the widest one stands first."""
-    for _, same in groupby(holdings, key=lambda holding: holding.power):
-        yield sorted(same, key=lambda one: (bool(one.grant.rule.resource_names), bool(one.grant.namespace)))
+    """Group *holdings*, which must be sorted by privilege, into one list each, widest scope first."""
+    for _, group in groupby(holdings, key=lambda holding: holding.power):
+        yield sorted(
+            group, key=lambda holding: (bool(holding.grant.rule.resource_names), bool(holding.grant.namespace))
+        )
 
 
-def power_finding(inspection: Inspection, subject: Subject, *powers: Sequence[Holding]) -> Finding:
-    """The finding on the holdings of *powers*, the worst first.
+def power_finding(inspection: Inspection, subject: Subject, *privileges: Sequence[Holding]) -> Finding:
+    """Build the finding on the risky permissions of *subject*, given as one list per privilege, worst first.
 
-    It is an error where an account is cluster-admin, and where all callers or all accounts have a power.
+    It is an error if a ServiceAccount is cluster-admin, or if all users or all ServiceAccounts hold the privilege.
     """
-    power, grant = powers[0][0]
-    is_admin = power is EVERYTHING and not grant.namespace and (subject.kind == ACCOUNT or is_broad(subject))
-    is_of_all = is_broad(subject) and not subject.name.startswith(f"{ACCOUNTS}:") and power is not WILDCARD
-    phrase = listed([*map(phrase_of, powers)])
-    finding = _finding(inspection, subject, phrase, grant=grant, severity=ERROR if is_admin or is_of_all else WARNING)
-    return replace(finding, problem="is cluster-admin" if is_admin else f"can {power.words}")
+    privilege, grant = privileges[0][0]
+    is_admin = privilege is EVERYTHING and not grant.namespace and (subject.kind == ACCOUNT or is_broad(subject))
+    is_held_by_all = is_broad(subject) and not subject.name.startswith(f"{ACCOUNTS}:") and privilege is not WILDCARD
+    phrase = listed([*map(phrase_of, privileges)])
+    finding = _finding(
+        inspection, subject, phrase, grant=grant, severity=ERROR if is_admin or is_held_by_all else WARNING
+    )
+    return replace(finding, problem="is cluster-admin" if is_admin else f"can {privilege.words}")
 
 
 def open_finding(inspection: Inspection, subject: Subject, grant: Grant) -> Finding:
-    """The finding that the open *subject* has the role of *grant*, which gives no power."""
+    """Build the warning that an implicit *subject* is bound to a role without risky permissions."""
     phrase = f"has {grant.binding.role} in {grant.namespace or 'all namespaces'}"
     return _finding(inspection, subject, phrase, grant=grant, severity=WARNING)
 
@@ -165,18 +175,20 @@ def _finding(inspection: Inspection, subject: Subject, phrase: str, *, grant: Gr
 
 
 def described(inspection: Inspection, subject: Subject) -> str:
-    """*subject* by its kind, and an account with the workloads that run under it."""
+    """Describe *subject* for a message: by its kind, or a ServiceAccount by the workloads that use it."""
     if subject.kind != ACCOUNT:
         return f"the {subject.kind.lower()}"
     users = inspection.users.get(subject, [])
     if not users:
         return "the unused ServiceAccount"
     unmounted = "" if users[0].has_token else " (token not mounted)"
-    return f"the ServiceAccount of {listed([f'{one.workload[0]} {one.workload[2]}' for one in users], 3)}{unmounted}"
+    return (
+        f"the ServiceAccount of {listed([f'{group.workload[0]} {group.workload[2]}' for group in users], 3)}{unmounted}"
+    )
 
 
 def path_finding(path: Path) -> Finding:
-    """The finding that a pod reaches cluster-admin by *path*."""
+    """Build the error that a compromised pod reaches cluster-admin along *path*."""
     steps = [step.sentence for step in path.sentences]
     reaches = f"reaches cluster-admin in {counted(len(steps), 'step')}"
     caveat = f". {BY_PLACEMENT}" if path.by_placement else ""
@@ -194,14 +206,14 @@ def path_finding(path: Path) -> Finding:
 
 
 def _telling_places(path: Path) -> Iterator[Place]:
-    """The places of *path*; that a pod has its own token tells least, and stands last."""
+    """Yield the locations of the steps of *path*. A pod's use of its own token is least informative and comes last."""
     steps: list[Step] = path.sentences
     steps = [*steps[1:], steps[0]] if isinstance(steps[0].target, Subject) else steps
     return (place for step in steps for place in step.places)
 
 
 def powers_table(inspection: Inspection) -> Table:
-    """The table ``powers``: the user's own first."""
+    """Build the table ``powers``, with the user's own grants first."""
     rows = []
     for subject, grants in inspection.own_grants.items():
         workloads = ", ".join(group.name for group in inspection.users.get(subject, ()))
@@ -217,7 +229,7 @@ def powers_table(inspection: Inspection) -> Table:
 
 
 def paths_table(inspection: Inspection) -> Table:
-    """The table ``escalation_paths``: the user's own first, and of these the shortest."""
+    """Build the table ``escalation_paths``, with the user's own workloads and the shortest paths first."""
     paths = sorted(inspection.escalation.paths.values(), key=lambda path: (path.group.is_shipped, len(path.sentences)))
     return PATH_STEPS.table(
         {"workload": path.group.name, "kind": path.group.workload[0], "step": number, "how": step.sentence}
@@ -229,28 +241,36 @@ def paths_table(inspection: Inspection) -> Table:
 
 
 def unknown_access(inspection: Inspection) -> Iterator[str]:
-    """The sentences on what the input does not show, so that there may be more powers and paths."""
+    """Yield a sentence for each gap in the input that could hide permissions or escalation paths."""
     permissions, paths = inspection.permissions, inspection.escalation.paths
     if permissions.missing:
         yield "RBAC is unchecked (not in the snapshot)"
     elif all(binding.source == BUILT_IN for binding in permissions.bindings):
         yield "RBAC is unchecked (no bindings in the input)"
-    elif roles := sorted({one.role for one in permissions.bindings if _lacks_role(inspection, one)}):
+    elif roles := sorted({binding.role for binding in permissions.bindings if _lacks_role(inspection, binding)}):
         yield f"The permissions of {listed(roles, 2)} are unknown (not in the input)"
     if accounts := _assumed_tokens(inspection):
         yield f"Pods are assumed to mount the token of {listed(accounts, 2)} (no ServiceAccounts in the snapshot)"
-    loose = [one for one in inspection.groups if one.access and not (one.nodes or inspection.possible_nodes.get(one))]
-    loose += [] if inspection.cluster.nodes else inspection.escalation.reaching_any_node()
-    if names := [*dict.fromkeys(one.name for one in loose if not (one.is_shipped or one.workload in paths))]:
+    unplaced = [
+        group
+        for group in inspection.groups
+        if group.access and not (group.nodes or inspection.possible_nodes.get(group))
+    ]
+    unplaced += [] if inspection.cluster.nodes else inspection.escalation.reaching_any_node()
+    if names := [*dict.fromkeys(group.name for group in unplaced if not (group.is_shipped or group.workload in paths))]:
         why = "no eligible node" if inspection.cluster.nodes else "no nodes in the input"
         yield f"Escalation through the host access of {listed(names, 2)} is unchecked ({why})"
 
 
 def _assumed_tokens(inspection: Inspection) -> list[str]:
-    """The accounts on the user's paths whose ``automountServiceAccountToken`` decides and is not in the snapshot."""
+    """List the ServiceAccounts on the user's paths whose automountServiceAccountToken matters but is unknown."""
     paths = (path for path in inspection.escalation.paths.values() if not path.group.is_shipped)
-    groups = (one for path in paths for one in (path.group, *(step.target for step in path.steps)))
-    pairs = ((one, one.account) for one in groups if isinstance(one, PodGroup) and one.has_token and one.account)
+    groups = (holder for path in paths for holder in (path.group, *(step.target for step in path.steps)))
+    pairs = (
+        (holder, holder.account)
+        for holder in groups
+        if isinstance(holder, PodGroup) and holder.has_token and holder.account
+    )
     return sorted(
         {
             account.key
@@ -262,7 +282,7 @@ def _assumed_tokens(inspection: Inspection) -> list[str]:
 
 
 def _notes_on_absent(inspection: Inspection, grants: Iterable[Grant]) -> Iterator[Note]:
-    """The notes on roles that *grants* allow to bind and the input lacks, and on local volumes without a path."""
+    """Yield notes on bindable roles that the input lacks, and on local PVs without a path."""
     names = {name for grant in Holder(grants).may(*BIND.actions) for name in grant.rule.resource_names}
     if absent := sorted(names - {name for _, _, name in inspection.permissions.roles}):
         reason = "can be bound but is not in the input; it grants nothing"
@@ -274,12 +294,12 @@ def _notes_on_absent(inspection: Inspection, grants: Iterable[Grant]) -> Iterato
 
 
 def _lacks_role(inspection: Inspection, binding: Binding) -> bool:
-    """Whether the role of *binding* may exist outside the input; a snapshot shows that it does not."""
+    """Return True if the role of *binding* is not in the input but may exist. For a live binding it does not exist."""
     return binding.role_key not in inspection.permissions.roles and not binding.is_live and binding.source != BUILT_IN
 
 
 def access_notes(inspection: Inspection) -> Iterator[Note]:
-    """What the findings on permissions rest on."""
+    """Yield the assumptions behind the RBAC and escalation findings."""
     permissions, escalation = inspection.permissions, inspection.escalation
     grants = [grant for _, grants in _own_grants(inspection) for grant in grants]
     yield from permissions.notes_on(grants)
@@ -290,7 +310,7 @@ def access_notes(inspection: Inspection) -> Iterator[Note]:
         reason = "assumed true unless the pod template sets it"
         yield Note(category=UNKNOWN, subject="automountServiceAccountToken", reason=reason, missing=(ACCOUNT,))
     yield from _notes_on_absent(inspection, grants)
-    if any(one.power is SECRETS for one in Holder(grants).holdings()) and not escalation.has_old_tokens:
+    if any(holding.power is SECRETS for holding in Holder(grants).holdings()) and not escalation.has_old_tokens:
         reason = "none beyond the input; a manual or pre-1.24 token could allow escalation"
         yield Note(category=ASSUMED, subject="ServiceAccount token Secrets", reason=reason)
     named = {place.key for path in escalation.paths.values() for step in path.steps for place in step.places}

@@ -1,4 +1,7 @@
-"""Findings of ``check`` and ``diff`` on cluster DNS names in variables, commands and files that no Service has."""
+"""Report cluster DNS names in environment variables, commands and files that match no Service.
+
+Both ``check`` and ``diff`` use these rules.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -17,7 +20,7 @@ SETTINGS = ("ConfigMap", "Secret")
 
 
 def address_findings(inspection: Inspection) -> Iterator[Finding]:
-    """Warn of each name that resembles that of an existing Service."""
+    """Warn of each DNS name that matches no Service but resembles the name of one."""
     references = _references(inspection.side)
     for key, owner in inspection.active_workloads.items():
         for reference, service in _unresolved(references, owner.workload.template):
@@ -25,7 +28,7 @@ def address_findings(inspection: Inspection) -> Iterator[Finding]:
 
 
 def new_address_findings(change: Change) -> Iterator[Finding]:
-    """Report such names if the change introduces them. Removed Services have their own rule."""
+    """Report unresolvable DNS names that the change introduces. Removed Services have their own rule."""
     configured = {key[1] for key in change.edits if key[0] in SETTINGS}
     keys = [key for key in change.new.workloads if key in change.edits or key[1] in configured]
     if not keys:
@@ -51,6 +54,7 @@ def _references(side: Side) -> References:
 
 
 def _unresolved(references: References, template: PodTemplate) -> Iterator[tuple[Reference, Vertex]]:
+    """Yield each cluster DNS name in *template* that matches no Service, with the Service that it would name."""
     for reference in references.of(template):
         if not reference.namespace and reference.kind != TELEMETRY and (service := named_service(reference.name)[0]):
             yield reference, service

@@ -1,4 +1,4 @@
-"""Findings of ``check`` and ``diff`` on Services that lead to several databases which do not share their data."""
+"""Report Services that balance across databases which do not share their data, for ``check`` and ``diff``."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -17,16 +17,16 @@ SELECTOR = ("spec", "selector")
 
 
 def database_findings(inspection: Inspection) -> Iterator[Finding]:
-    """One for each such Service, at its selector."""
+    """Report each Service that selects several unreplicated databases, at its selector."""
     for finding in map(_finding, _of(inspection.side)):
         yield inspection.located(finding, [Place(key_of(f"{SERVICE} {finding.object}"), SELECTOR)])
 
 
 def new_database_findings(change: Change) -> Iterator[Finding]:
-    """The same where the change makes it so, or adds databases: at the Service, or else at the replicas."""
-    found = _of(change.new)
-    before = {one.service: len(one.pods) for one in _of(change.old)} if found else {}
-    for databases in found:
+    """Report Services that select more unreplicated databases than before, at the edited Service or replica count."""
+    current = _of(change.new)
+    before = {previous.service: len(previous.pods) for previous in _of(change.old)} if current else {}
+    for databases in current:
         count = before.get(databases.service, 0)
         if len(databases.pods) > count:
             finding = replace(_finding(databases), before=f"{count} databases" if count else "")
@@ -40,7 +40,7 @@ def _of(side: Side) -> list[SeparateDatabases]:
 
 
 def _finding(databases: SeparateDatabases) -> Finding:
-    """An error where the Model states it; manifests alone do not show what was set up by hand."""
+    """Build the finding. It is an error only if the Model confirms it, because manifests omit manual setup."""
     problem = f"{len(databases.pods)} databases do not share their data"
     return Finding(
         object=databases.service,
@@ -57,5 +57,5 @@ def _finding(databases: SeparateDatabases) -> Finding:
         cause=key_of(f"{SERVICE} {databases.service}"),
         path=SELECTOR,
         weight=float(databases.is_called),
-        workloads=tuple(key_of(f"{one.kind} {one.key}") for one in databases.workloads),
+        workloads=tuple(key_of(f"{workload.kind} {workload.key}") for workload in databases.workloads),
     )

@@ -1,4 +1,4 @@
-"""Findings on what is broken now: outages, nodes that are not Ready, and pods that do not run."""
+"""Report what is broken now: outages, NotReady nodes and pods that do not run."""
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
@@ -33,7 +33,7 @@ from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted
 
 NODE_NOT_READY, NO_QUORUM = "node-not-ready", "no-quorum"
-STARTING = ("ContainerCreating", "PodInitializing")  # waiting reasons that are no failure
+STARTING = ("ContainerCreating", "PodInitializing")  # waiting reasons that are not failures
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -88,7 +88,7 @@ def _node_findings(inspection: Inspection) -> Iterator[Finding]:
 
 
 def _outage_findings(inspection: Inspection, problems: dict[Key, dict[_Problem, int]]) -> Iterator[Finding]:
-    """Report each Service or quorum that is down by itself, with what depends on it."""
+    """Report each Service or quorum that is the root cause of an outage, with the objects that depend on it."""
     if not inspection.cluster.nodes:
         return
     health = inspection.sweep.baseline

@@ -1,4 +1,4 @@
-"""Findings of ``check`` on pods whose image no kubelet can pull."""
+"""Report pods whose image cannot be pulled, because no registry has it or its pull policy is Never."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -18,18 +18,19 @@ from gxsim.util.units import counted, listed
 
 
 def image_findings(inspection: Inspection) -> Iterator[Finding]:
-    """For each workload: pods that do not start on their node, or that could start on no other."""
-    state, alike = inspection.state, defaultdict[Key, list[int]](list)
+    """Report workloads whose pods cannot start on their node, or could start on no other node."""
+    state, pods_by_workload = inspection.state, defaultdict[Key, list[int]](list)
     images = state.records.take(Images)
     unpulled = np.array([bool(images.never_pulled(template)) for template in state.templates], bool)
     for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING) & unpulled[state.pod_template]).tolist():
-        alike[workload_key(state, pod)].append(pod)
-    for workload, pods in sorted(alike.items()):
+        pods_by_workload[workload_key(state, pod)].append(pod)
+    for workload, pods in sorted(pods_by_workload.items()):
         if finding := _not_starting(inspection, workload, pods) or _without_other_node(inspection, workload, pods):
             yield inspection.located(finding, [in_template(workload, "containers"), Place(workload)])
 
 
 def _not_starting(inspection: Inspection, workload: Key, pods: list[int]) -> Finding | None:
+    """Return an error if any of *pods* is on a node that lacks its image."""
     state, images = inspection.state, inspection.state.records.take(Images)
     obstacles = {
         pod: obstacle
@@ -39,29 +40,31 @@ def _not_starting(inspection: Inspection, workload: Key, pods: list[int]) -> Fin
     if not obstacles:
         return None
     effect = "cannot restart" if state.pod_running[list(obstacles)].all() else "cannot start"
-    found = _finding(workload, ERROR, f"{counted(len(obstacles), 'pod')} {effect}", next(iter(obstacles.values())).why)
+    finding = _finding(
+        workload, ERROR, f"{counted(len(obstacles), 'pod')} {effect}", next(iter(obstacles.values())).why
+    )
     return replace(
-        found, obstacle="image cannot be pulled", problem=f"{effect} (image cannot be pulled)", root_cause=workload
+        finding, obstacle="image cannot be pulled", problem=f"{effect} (image cannot be pulled)", root_cause=workload
     )
 
 
 def _without_other_node(inspection: Inspection, workload: Key, pods: list[int]) -> Finding | None:
-    """Pods of a DaemonSet and static pods are meant for no other node."""
+    """Return a warning if no other node has the image. DaemonSet and static pods never move and are exempt."""
     state, images = inspection.state, inspection.state.records.take(Images)
-    template, own = state.templates[state.pod_template[pods[-1]]], set(state.pod_node[pods].tolist())
-    others = [node for node in range(len(state.nodes)) if node not in own]
+    template, current_nodes = state.templates[state.pod_template[pods[-1]]], set(state.pod_node[pods].tolist())
+    others = [node for node in range(len(state.nodes)) if node not in current_nodes]
     if not others or kind_of(state, pods[0]) == "DaemonSet" or state.pod_static[pods[0]]:
         return None
     obstacles = [images.unpullable(state, template, node) for node in others]
     if not (obstacles[0] and all(obstacles)):
         return None
-    image, nodes = obstacles[0].image, listed(sorted(state.nodes[node].name for node in own), 3)
+    image, nodes = obstacles[0].image, listed(sorted(state.nodes[node].name for node in current_nodes), 3)
     is_known = all(images.is_known(state, node, image) for node in others)
     why = "no registry has it" if images.entry_of(image) else "imagePullPolicy is Never"
     reason = f"the image is {'only' if is_known else 'only known to be'} on {nodes}"
     effect = f"{counted(len(pods), 'pod')} cannot be rescheduled"
-    found = _finding(workload, WARNING, effect, f"{reason} ({image}; {why})")
-    return replace(found, obstacle="image on no other node", problem="image is on no other node")
+    finding = _finding(workload, WARNING, effect, f"{reason} ({image}; {why})")
+    return replace(finding, obstacle="image on no other node", problem="image is on no other node")
 
 
 def _finding(workload: Key, severity: str, what: str, reason: str) -> Finding:

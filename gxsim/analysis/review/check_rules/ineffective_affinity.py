@@ -1,4 +1,4 @@
-"""Affinity, anti-affinity and spread that do nothing, or keep pods Pending: by their selector or their topologyKey."""
+"""Report affinity terms and spread constraints whose selector or topologyKey has no effect or keeps pods Pending."""
 
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Mapping
@@ -21,7 +21,10 @@ REQUIRED, PREFERRED = (f"{how}DuringSchedulingIgnoredDuringExecution" for how in
 
 
 class PlacementRule(NamedTuple):
-    """The *term* of a *kind* above at *path* in the spec of a pod; a constraint of spread is read as a term."""
+    """An affinity term, anti-affinity term or spread constraint at *path* in a pod spec.
+
+    Spread constraints are converted to terms.
+    """
 
     kind: str
     path: FieldPath
@@ -34,19 +37,24 @@ class PlacementRule(NamedTuple):
 
 
 def placement_rules(template: PodTemplate) -> Iterator[PlacementRule]:
-    """Each rule of *template* that selects pods."""
+    """Yield the pod affinity terms, anti-affinity terms and spread constraints of *template*."""
     for kind, terms in ((AFFINITY, template.pod_affinity), (ANTI_AFFINITY, template.pod_anti_affinity)):
         for index, term in enumerate(terms.required):
             yield PlacementRule(kind, ("affinity", kind, REQUIRED, index), term, is_hard=True)
         for index, term in enumerate(terms.preferred):
             yield PlacementRule(kind, ("affinity", kind, PREFERRED, index, "podAffinityTerm"), term, is_hard=False)
-    for index, one in enumerate(template.topology_spread_constraints):
-        term = PodAffinityTerm(one.topology_key, one.selector, match_label_keys=one.match_label_keys)
-        yield PlacementRule(SPREAD, (SPREAD, index), term, one.when_unsatisfiable == "DoNotSchedule")
+    for index, constraint in enumerate(template.topology_spread_constraints):
+        term = PodAffinityTerm(
+            constraint.topology_key, constraint.selector, match_label_keys=constraint.match_label_keys
+        )
+        yield PlacementRule(SPREAD, (SPREAD, index), term, constraint.when_unsatisfiable == "DoNotSchedule")
 
 
 def idle_kinds(pods: Selectable, template: PodTemplate) -> list[str]:
-    """The kinds of the rules of *template* that select none of *pods*; for a selector of namespaces, in any."""
+    """List the kind of each placement rule of *template* that selects none of *pods*.
+
+    A term with a namespaceSelector is matched against all namespaces.
+    """
     return [
         kind
         for kind, _, term, _ in placement_rules(template)
@@ -56,11 +64,11 @@ def idle_kinds(pods: Selectable, template: PodTemplate) -> list[str]:
     ]
 
 
-def placement_verdicts(selections: Selections) -> Verdicts:
-    """The findings on the rules of all workloads but those that the distribution ships."""
-    shipped = {group.workload for group in selections.inspection.groups if group.is_shipped}
-    topology = _Topology(selections)
-    for key, member in selections.pods.first.items():
+def placement_verdicts(checker: Selections) -> Verdicts:
+    """Check the placement rules of all workloads except those that ship with the distribution."""
+    shipped = {group.workload for group in checker.inspection.groups if group.is_shipped}
+    topology = _Topology(checker)
+    for key, member in checker.pods.first.items():
         for rule in placement_rules(member.template) if member.template and key not in shipped else ():
             yield from _with_root_cause(_of_selector(topology, member, rule), (key[1], rule.term.selector))
             yield from _with_root_cause(_of_key(topology, member, rule), (TOPOLOGY, rule.term.topology_key))
@@ -71,123 +79,133 @@ def _with_root_cause(results: Verdicts, root_cause: Hashable) -> Verdicts:
 
 
 class _Topology:
-    """The labels of the nodes; ``values`` counts them by key, and is empty where the input does not give the nodes."""
+    """The node labels. ``values`` counts the values of each key, and is empty unless the input has all Nodes."""
 
-    def __init__(self, selections: Selections):
-        self.selections, nodes = selections, selections.cluster.nodes
+    def __init__(self, checker: Selections):
+        self.selections, nodes = checker, checker.cluster.nodes
         self.labels = {node.name: node.labels for node in nodes}
         self.values: Mapping[str, Counter[str]] = defaultdict(Counter)
-        is_given = all(("Node", "", node.name) in selections.inspection.documents for node in nodes)
+        is_given = all(("Node", "", node.name) in checker.inspection.documents for node in nodes)
         for key, value in (label for node in nodes if is_given for label in node.labels.items()):
             self.values[key][value] += 1
         self._spellings = Spellings(self.values)
 
     def nearest_key(self, key: str) -> str:
-        """A key of the nodes that *key* misspells, or that has another prefix; empty without one."""
+        """Return a node label key that *key* misspells or that differs only in its prefix, or an empty string."""
         same_name = (other for other in self.values if other.rpartition("/")[2] == key.rpartition("/")[2])
         return next(iter((*self._spellings.like(key), *same_name)), "")
 
     def sharing(self, workload: Key, key: str) -> str:
-        """That pods of *workload* have one value of the label *key*, in a clause; empty where no two have."""
+        """Describe how many pods of *workload* share one value of the node label *key*; empty if no two do."""
         nodes = self.selections.pods.nodes.get(workload, ())
-        areas = Counter(value for node, _ in nodes if (value := self.labels.get(node, {}).get(key)))
-        if not areas or (most := areas.most_common(1)[0])[1] < 2:
+        domains = Counter(value for node, _ in nodes if (value := self.labels.get(node, {}).get(key)))
+        if not domains or (fullest := domains.most_common(1)[0])[1] < 2:
             return ""
         when = "now" if all(is_real for _, is_real in nodes) else "in the simulated placement"
-        area = f"node {most[0]}" if key == HOSTNAME else f"{key}={most[0]}"
-        return f"{most[1]} of {len(nodes)} pods share {area} {when}"
+        domain = f"node {fullest[0]}" if key == HOSTNAME else f"{key}={fullest[0]}"
+        return f"{fullest[1]} of {len(nodes)} pods share {domain} {when}"
 
 
 def _place(workload: Key, rule: PlacementRule, field: str) -> Place:
     return Place(workload, (*template_path(workload[0]), "spec", *rule.path, field))
 
 
-def _namespaces(selections: Selections, own: str, term: PodAffinityTerm) -> Namespaces:
+def _namespaces(checker: Selections, pod_namespace: str, term: PodAffinityTerm) -> Namespaces:
+    """Return the namespaces that *term* applies to, for a pod in *pod_namespace*; None for all."""
     if term.namespace_selector is None:
-        return term.namespaces or (own,)
-    selected = selections.namespaces_of(term.namespace_selector)
+        return term.namespaces or (pod_namespace,)
+    selected = checker.namespaces_of(term.namespace_selector)
     return selected.union(term.namespaces) if selected is not None and term.namespaces else selected
 
 
 def _of_selector(topology: _Topology, member: Member, rule: PlacementRule) -> Verdicts:
-    selections, key, term = topology.selections, member.key, rule.term
-    place, namespaces = _place(key, rule, "labelSelector"), _namespaces(selections, key[1], term)
+    """Check that the labelSelector of *rule* selects the intended pods."""
+    checker, key, term = topology.selections, member.key, rule.term
+    place, namespaces = _place(key, rule, "labelSelector"), _namespaces(checker, key[1], term)
     if term.selector is not None and not term.selector.requirements:
-        yield from _of_empty_selector(selections, place, rule, namespaces)
+        yield from _of_empty_selector(checker, place, rule, namespaces)
         return
-    is_about_own = rule.kind != AFFINITY and (namespaces is None or key[1] in namespaces)
-    miss = selections.missed(key, term.selector, namespaces, [member] * is_about_own)
+    may_mean_own_pods = rule.kind != AFFINITY and (namespaces is None or key[1] in namespaces)
+    miss = checker.missed(key, term.selector, namespaces, [member] if may_mean_own_pods else [])
     if rule.kind == SPREAD and term.selector and not term.selector.matches(member.labels):
-        if not any(one.key == key for one in selections.pods.selected(term.selector, namespaces)):
-            near = Near(member, tuple(one for one in term.selector.requirements if not one.matches(member.labels)))
+        if not any(selected.key == key for selected in checker.pods.selected(term.selector, namespaces)):
+            near = Near(
+                member, tuple(wanted for wanted in term.selector.requirements if not wanted.matches(member.labels))
+            )
             effect, weight = _together(topology, key, rule)
             what = f"{rule.subject} misses its own pods"
             fix = f"Use the workload's own pod labels in the {SPREAD} of {name_of(key)}"
-            yield selections.finding(place, what, f" ({Miss(term.selector, near)}): {effect}", weight, fix=fix)
+            yield checker.finding(place, what, f" ({Miss(term.selector, near)}): {effect}", weight, fix=fix)
     elif miss and rule.kind == AFFINITY:
-        is_stuck = rule.is_hard and (miss.is_mistake or selections.shows_all(namespaces))
+        is_stuck = rule.is_hard and (miss.is_mistake or checker.shows_all(namespaces))
         effect = "new pods stay Pending" if rule.is_hard else "it has no effect"
-        yield selections.idle(place, rule.subject, miss, effect, OUTAGE if is_stuck else LEFTOVER)
+        yield checker.idle(place, rule.subject, miss, effect, OUTAGE if is_stuck else LEFTOVER)
     elif miss and (miss.near is None or miss.near.member.key != key) and term.selector:
         weight = UNPROTECTED if rule.is_hard and miss.is_mistake else LEFTOVER
-        yield selections.idle(place, rule.subject, miss, "it separates nothing", weight)
+        yield checker.idle(place, rule.subject, miss, "it separates nothing", weight)
     elif miss:
         effect, weight = _together(topology, key, rule)
         if miss.near and not (miss.near.is_typo or _names_own(miss, member)):
             weight = LEFTOVER
-            if not any(one.key in member.labels for one in miss.near.unmet):  # nothing says that it means its own pods
+            if not any(wanted.key in member.labels for wanted in miss.near.unmet):  # no sign that it means its own pods
                 effect = "it has no effect"
-        yield selections.idle(place, rule.subject, miss, effect, weight)
+        yield checker.idle(place, rule.subject, miss, effect, weight)
 
 
 def _names_own(miss: Miss, member: Member) -> bool:
-    """Whether the selector of *miss* has the name of *member*, or the value of one of its labels."""
-    values = {value for one in (miss.selector.requirements if miss.selector else ()) for value in one.values}
+    """Return True if the selector contains the name of *member* or one of its label values."""
+    values = {
+        value for requirement in (miss.selector.requirements if miss.selector else ()) for value in requirement.values
+    }
     return not values.isdisjoint((member.key[2], *member.labels.values()))
 
 
 def _together(topology: _Topology, workload: Key, rule: PlacementRule) -> tuple[str, float]:
-    """What follows where *rule* does not keep the pods of *workload* apart, and its weight.
+    """Return the effect and weight of a *rule* that fails to separate the pods of *workload*.
 
-    Pods have to share where they are more than the areas; that is no damage while they are in several.
+    Sharing a domain is no damage if the pods outnumber the domains and already use all of them.
     """
     key = rule.term.topology_key if rule.term.topology_key in topology.values else HOSTNAME
     if not (sharing := topology.sharing(workload, key)):
         return "replicas are not kept apart", LEFTOVER
     nodes = topology.selections.pods.nodes[workload]
-    areas = {topology.labels[node].get(key) for node, _ in nodes}
-    return sharing, UNPROTECTED if len(areas) < min(len(nodes), len(topology.values.get(key, ()))) else LEFTOVER
+    domains = {topology.labels[node].get(key) for node, _ in nodes}
+    return sharing, UNPROTECTED if len(domains) < min(len(nodes), len(topology.values.get(key, ()))) else LEFTOVER
 
 
 def _of_empty_selector(
-    selections: Selections, place: Place, rule: PlacementRule, namespaces: Namespaces
+    checker: Selections, place: Place, rule: PlacementRule, namespaces: Namespaces
 ) -> Iterator[Finding]:
-    """An empty selector is meant where keys of labels or a selector of namespaces narrow it."""
+    """Warn of an empty selector that also matches other workloads.
+
+    It is considered deliberate if label keys or a choice of namespaces narrow it.
+    """
     term = rule.term
     if term.match_label_keys or term.mismatch_label_keys or term.namespace_selector or term.namespaces[1:]:
         return
     if other := next(
-        (one for one in selections.pods.selected(term.selector, namespaces) if one.key != place.key), None
+        (member for member in checker.pods.selected(term.selector, namespaces) if member.key != place.key), None
     ):
         effects = {AFFINITY: "any pod satisfies it", ANTI_AFFINITY: "it repels all of them", SPREAD: "all are counted"}
         details = f" (empty selector, also matches {name_of(other.key)}): {effects[rule.kind]}"
-        yield selections.finding(place, f"{rule.subject} selects every pod in the namespace", details, LEFTOVER)
+        yield checker.finding(place, f"{rule.subject} selects every pod in the namespace", details, LEFTOVER)
 
 
 def _of_key(topology: _Topology, member: Member, rule: PlacementRule) -> Verdicts:
-    selections, key, nodes = topology.selections, rule.term.topology_key, len(topology.labels)
+    """Report a topologyKey that no node has, or that has the same value on all nodes."""
+    checker, key, nodes = topology.selections, rule.term.topology_key, len(topology.labels)
     if not topology.values:
         if key != HOSTNAME:
             yield Note(category=UNKNOWN, subject=f"topologyKey {key}", reason="the input lacks the Nodes")
         return
-    values, pods = topology.values.get(key), len(selections.pods.pods.get(member.key, ()))
-    is_own = rule.term.selects(member.labels, member.labels)
+    values, pods = topology.values.get(key), len(checker.pods.pods.get(member.key, ()))
+    selects_own_pods = rule.term.selects(member.labels, member.labels)
     if values is None:
         near = topology.nearest_key(key)
         what, details = f"no node has the {rule.subject} key", f"{key}; nodes have {near}" if near else key
         if rule.is_hard and rule.kind != ANTI_AFFINITY:
             effect, weight = "new pods stay Pending", OUTAGE
-        elif rule.kind != AFFINITY and is_own and (near or rule.is_hard):
+        elif rule.kind != AFFINITY and selects_own_pods and (near or rule.is_hard):
             effect, weight = _together(topology, member.key, rule._replace(term=PodAffinityTerm(near, None)))
         else:
             effect, weight = "it has no effect", LEFTOVER
@@ -195,9 +213,11 @@ def _of_key(topology: _Topology, member: Member, rule: PlacementRule) -> Verdict
         what = f"all {counted(nodes, 'node')} are in one {rule.subject} domain"
         details, effect, weight = f"{key}={next(iter(values))}", "it has no effect", LEFTOVER
         if rule.is_hard and rule.kind == ANTI_AFFINITY:
-            effect = "only one pod can be scheduled" if is_own else "its pods cannot run while the avoided pods do"
-            weight = OUTAGE if pods > 1 or not is_own else LEFTOVER
+            effect = (
+                "only one pod can be scheduled" if selects_own_pods else "its pods cannot run while the avoided pods do"
+            )
+            weight = OUTAGE if pods > 1 or not selects_own_pods else LEFTOVER
     else:
         return
     place = _place(member.key, rule, "topologyKey")
-    yield selections.finding(place, what, f" ({details}): {effect}", weight, rule=TOPOLOGY)
+    yield checker.finding(place, what, f" ({details}): {effect}", weight, rule=TOPOLOGY)

@@ -1,4 +1,4 @@
-"""Monitoring that does nothing: monitors and rules that are not selected or select nothing, and alerts on no object."""
+"""Report monitors and rules that Prometheus ignores or that select nothing, and alerts on objects that do not exist."""
 
 import re
 from bisect import bisect_left
@@ -24,9 +24,8 @@ from gxsim.analysis.review.check_rules.selections import (
 from gxsim.analysis.review.findings import ALERT, Finding
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import UNKNOWN, Note
-from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.labels import Matcher
-from gxsim.model.prometheus.prometheus import IdleObject, MonitorSelection, Prometheus
+from gxsim.model.prometheus.prometheus import IdleObject, MonitorSelection, Prometheus, Rule
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
 from gxsim.monitoring.config.operator_selection import labels_in
 from gxsim.monitoring.config.rule_files import PROMETHEUS_RULE
@@ -35,8 +34,8 @@ from gxsim.monitoring.diagnosis.not_firing import missed_parts
 from gxsim.monitoring.promql.series import QueryError
 from gxsim.monitoring.promql.syntax import Binary, Call, Expression, Selector, children, parse, selectors
 
-OF_KUBERNETES = ("kube_", "container_", "kubelet_")  # beginnings of metrics whose labels name objects
-KINDS = {  # by the labels that name them
+OF_KUBERNETES = ("kube_", "container_", "kubelet_")  # prefixes of metrics whose labels name objects
+KINDS = {  # by metric label
     "deployment": "Deployment",
     "statefulset": "StatefulSet",
     "daemonset": "DaemonSet",
@@ -47,83 +46,92 @@ KINDS = {  # by the labels that name them
     "pod": "Pod",
     "container": "Pod",
 }
-# How the names of pods end that do not exist yet.
+# Sample name suffixes for pods that do not exist yet.
 POD_ENDS = {"Deployment": "-5d8f7c9b6d-x2x4z", "StatefulSet": "-0", "CronJob": "-29000000-x2x4z", "Pod": ""}
 _LITERAL = re.compile(r"[\w-]*(?![*?{])")
 
 
-def monitoring_verdicts(selections: Selections) -> Verdicts:
-    """The findings on monitors and alerting rules."""
+def monitoring_verdicts(checker: Selections) -> Verdicts:
+    """Check the selectors of ServiceMonitors and PodMonitors, and the label matchers of alerting rules."""
     try:
-        setup = monitoring_setup(selections.inspection.case)
+        setup = monitoring_setup(checker.inspection.case)
     except ScenarioError as error:
         yield Note(category=UNKNOWN, subject="selectors of monitors and alerts", reason=str(error))
         return
-    documents = selections.inspection.documents
-    services = Labelled(Member(key, labels_in(one)) for key, one in documents.items() if key[0] == "Service")
+    documents = checker.inspection.documents
+    services = Labelled(Member(key, labels_in(document)) for key, document in documents.items() if key[0] == "Service")
     has_ruler = any(key[0] == "ThanosRuler" for key in documents)  # which loads rules, too
-    yield from (_of_object(selections, one) for one in setup.idle if not (has_ruler and one.key[0] == PROMETHEUS_RULE))
+    yield from (
+        _of_object(checker, ignored) for ignored in setup.idle if not (has_ruler and ignored.key[0] == PROMETHEUS_RULE)
+    )
     for monitor in setup.monitors:
-        is_of_pods = monitor.key[0] == "PodMonitor"
+        is_pod_monitor = monitor.key[0] == "PodMonitor"
         yield from (
-            _of_pod_monitor(selections, monitor) if is_of_pods else _of_service_monitor(selections, monitor, services)
+            _of_pod_monitor(checker, monitor) if is_pod_monitor else _of_service_monitor(checker, monitor, services)
         )
-    names = _Names(selections)
+    names = _Names(checker)
     for prometheus in setup.prometheuses:
         yield from _of_rules(names, prometheus)
 
 
-def _at(selections: Selections, finding: Finding, source: str) -> Finding:
-    file, line = selections.inspection.locate_source(source)
+def _at(checker: Selections, finding: Finding, source: str) -> Finding:
+    """Return *finding* located at *source*, which is ``file:line``."""
+    file, line = checker.inspection.locate_source(source)
     return replace(finding, file=file, line=line)
 
 
 # ---- monitors -------------------------------------------------------------------------------------------------------
 
 
-def _of_object(selections: Selections, idle: IdleObject) -> Finding:
-    finding = selections.finding(Place(idle.key), f"the {idle.key[0]} {idle.effect}", f": {idle.reason}", BLIND)
-    return _at(selections, finding, idle.source)
+def _of_object(checker: Selections, ignored: IdleObject) -> Finding:
+    """Report a monitor or PrometheusRule that has no effect, for example because no Prometheus selects it."""
+    finding = checker.finding(
+        Place(ignored.key), f"the {ignored.key[0]} {ignored.effect}", f": {ignored.reason}", BLIND
+    )
+    return _at(checker, finding, ignored.source)
 
 
-def _of_service_monitor(selections: Selections, monitor: MonitorSelection, services: Labelled) -> Verdicts:
+def _of_service_monitor(checker: Selections, monitor: MonitorSelection, services: Labelled) -> Verdicts:
     place, namespaces = Place(monitor.key, ("spec", "selector")), monitor.namespaces or None
     if any(services.matching(monitor.selector, namespaces)):
         return
     near, what = services.nearest(monitor.selector, namespaces), "ServiceMonitor selects no Service"
     is_typo = bool(near and near.is_typo)
-    doubt = "" if is_typo else selections.why_more(monitor.key[1], namespaces, "Services")
-    if not is_typo and any(selections.cluster.lacks("Service", one) for one in namespaces or [""]):
+    doubt = "" if is_typo else checker.why_more(monitor.key[1], namespaces, "Services")
+    if not is_typo and any(checker.cluster.lacks("Service", namespace) for namespace in namespaces or [""]):
         doubt = "the snapshot lacks the Services"
     if doubt:
-        yield selections.unknown(place, "no Service in the input matches", doubt)
+        yield checker.unknown(place, "no Service in the input matches", doubt)
     else:
         details = f" ({Miss(monitor.selector, near)}): it has no targets"
-        yield selections.finding(place, what, details, BLIND if is_typo else LEFTOVER)
+        yield checker.finding(place, what, details, BLIND if is_typo else LEFTOVER)
 
 
-def _of_pod_monitor(selections: Selections, monitor: MonitorSelection) -> Verdicts:
+def _of_pod_monitor(checker: Selections, monitor: MonitorSelection) -> Verdicts:
     key, namespaces = monitor.key, monitor.namespaces or None
-    if miss := selections.missed(key, monitor.selector, namespaces, selections.pods.named(key)):
+    if miss := checker.missed(key, monitor.selector, namespaces, checker.pods.named(key)):
         weight = BLIND if miss.is_mistake else LEFTOVER
-        yield selections.idle(Place(key, ("spec", "selector")), "PodMonitor", miss, "it has no targets", weight)
+        yield checker.idle(Place(key, ("spec", "selector")), "PodMonitor", miss, "it has no targets", weight)
         return
-    members = [*selections.pods.selected(monitor.selector, namespaces)]
+    members = [*checker.pods.selected(monitor.selector, namespaces)]
     for index, name in enumerate(monitor.ports):
         if name and (missed := missed_port(members, name, "")):
             place = Place(key, ("spec", "podMetricsEndpoints", index, "port"))
             what = f"PodMonitor port {name} matches no container port"
-            if doubt := selections.why_more_ports(members):
-                yield selections.unknown(place, what, doubt)
+            if doubt := checker.why_more_ports(members):
+                yield checker.unknown(place, what, doubt)
             else:
-                yield selections.finding(place, what, f" ({missed}): that endpoint has no targets", BLIND)
+                yield checker.finding(place, what, f" ({missed}): that endpoint has no targets", BLIND)
 
 
 # ---- alerting rules -------------------------------------------------------------------------------------------------
 
 
 class Unmatched(NamedTuple):
-    """No *noun* has *matcher*, which misspells *near*, if any; *doubt* says why the cluster may have one."""
+    """A label *matcher* that matches no object of the kind *noun*.
+
+    *near* is the name that it misspells, and *doubt* says why the cluster may still have a match. Both may be empty.
+    """
 
     matcher: Matcher
     noun: str
@@ -132,19 +140,19 @@ class Unmatched(NamedTuple):
 
 
 class _Values:
-    """The *values* that a label has."""
+    """The known values of one metric label."""
 
     def __init__(self, values: Iterable[str] = ()):
         self._values = sorted(set(values))
 
     def has(self, matcher: Matcher) -> bool:
-        """Whether *matcher* passes one; only those are tried that begin as it does."""
+        """Return True if *matcher* matches any value. Only values with its literal prefix are tested."""
         start = _beginning(matcher)
         later = (self._values[at] for at in range(bisect_left(self._values, start), len(self._values)))
         return any(map(matcher.matches, takewhile(lambda value: value.startswith(start), later)))
 
     def misspelt(self, matcher: Matcher) -> str:
-        """The value that *matcher* misspells; empty without one."""
+        """Return the value that *matcher* misspells, or an empty string."""
         return next(iter(self._spellings.like(_beginning(matcher).rstrip("-"))), "")
 
     @cached_property
@@ -153,7 +161,7 @@ class _Values:
 
 
 def _beginning(matcher: Matcher) -> str:
-    """How all values begin that *matcher* passes."""
+    """Return the literal prefix of every value that *matcher* matches."""
     if matcher.operator == "=":
         return matcher.value
     literal = None if "|" in matcher.value else _LITERAL.match(matcher.value)
@@ -161,14 +169,14 @@ def _beginning(matcher: Matcher) -> str:
 
 
 class _Names:
-    """What the labels of series can name in the cluster of *selections*."""
+    """The object names that metric labels can have in the cluster."""
 
-    def __init__(self, selections: Selections):
-        self.selections = selections
-        self.namespaces = _Values(selections.cluster.namespaces)
+    def __init__(self, checker: Selections):
+        self.selections = checker
+        self.namespaces = _Values(checker.cluster.namespaces)
 
     def of(self, label: str, namespace: str) -> _Values:
-        """The values of *label* in *namespace*, or without one in all."""
+        """Return the values of *label* in *namespace*, or in all namespaces if that is empty."""
         return self._by_label.get((label, namespace)) or _Values()
 
     @cached_property
@@ -177,13 +185,14 @@ class _Names:
         for label, namespace, name in self._all():
             names[label, namespace].append(name)
             names[label, ""].append(name)
-        return {key: _Values(own) for key, own in names.items()}
+        return {key: _Values(values) for key, values in names.items()}
 
     def _all(self) -> Iterator[tuple[str, str, str]]:
+        """Yield (label, namespace, name) for every object, pod and container, including pods that do not exist yet."""
         inspection, pods = self.selections.inspection, self.selections.pods
         yield from ((kind.lower(), namespace, name) for kind, namespace, name in (*inspection.documents, *pods.first))
         yield from (
-            ("persistentvolumeclaim", one.namespace, one.name) for one in inspection.state.storage.claims.values()
+            ("persistentvolumeclaim", pvc.namespace, pvc.name) for pvc in inspection.state.storage.claims.values()
         )
         for (kind, namespace, name), _, template in pods.members:
             yield "workload", namespace, name
@@ -192,100 +201,122 @@ class _Names:
                     ("pod", namespace, f"{kind.lower()}-{name}-0"),
                     ("statefulset", namespace, f"{kind.lower()}-{name}"),
                 )
-                yield from (("container", namespace, one) for one in (kind.lower(), "config-reloader"))
+                yield from (("container", namespace, container) for container in (kind.lower(), "config-reloader"))
             else:
                 yield "pod", namespace, name + POD_ENDS.get(kind, "-x2x4z")
                 yield from (
-                    ("container", namespace, one.name) for one in (*template.containers, *template.init_containers)
+                    ("container", namespace, container.name)
+                    for container in (*template.containers, *template.init_containers)
                 )
         yield from (("pod", key[1], name) for key, names in pods.pods.items() for name in names)
 
 
-def _jobs(selections: Selections, prometheus: Prometheus) -> _Values | None:
-    """All values that the label ``job`` may have; None where they are not known."""
+def _jobs(checker: Selections, prometheus: Prometheus) -> _Values | None:
+    """Return all values that the label ``job`` can have, or None if they are unknown."""
     copies = []
     for job in prometheus.jobs:
         if job.unfollowed or (job.honor_labels and re.search("federate|push", job.metrics_path + job.job_name)):
             return None
-        own = (*job.relabelings, *job.metric_relabelings)
+        relabelings = (*job.relabelings, *job.metric_relabelings)
         is_known = job.job_name.startswith("serviceMonitor/")
-        for one in (one for one in own if one.target_label == "job" and one.source_labels):
-            if one.replacement not in ("$1", "${1}") or one.source_labels[1:] or one.regex not in ("(.*)", "(.+)"):
+        for relabeling in (
+            relabeling for relabeling in relabelings if relabeling.target_label == "job" and relabeling.source_labels
+        ):
+            if (
+                relabeling.replacement not in ("$1", "${1}")
+                or relabeling.source_labels[1:]
+                or relabeling.regex not in ("(.*)", "(.+)")
+            ):
                 return None
-            copies += [one] * (not (is_known and "_service_" in one.source_labels[0]))
+            if not (is_known and "_service_" in relabeling.source_labels[0]):
+                copies.append(relabeling)
     if not prometheus.has_all_jobs:
         return None
-    return _Values((*job_labels(prometheus.jobs), *prometheus.service_jobs, *(_metadata(selections) if copies else ())))
+    return _Values((*job_labels(prometheus.jobs), *prometheus.service_jobs, *(_metadata(checker) if copies else ())))
 
 
-def _metadata(selections: Selections) -> Iterator[str]:
-    """What relabeling may copy into a label: names of objects and containers, values of labels and annotations."""
-    for key, document in selections.inspection.documents.items():
+def _metadata(checker: Selections) -> Iterator[str]:
+    """Yield the text that relabeling can copy into a label: object and container names, labels and annotations."""
+    for key, document in checker.inspection.documents.items():
         yield from key[1:]
         if key[0] == "Service":
             yield from labels_in(document).values()
             yield from map(str, (document.value["metadata"].get("annotations") or {}).values())
-    for _, labels, template in selections.pods.members:
+    for _, labels, template in checker.pods.members:
         yield from labels.values()
-        yield from (*template.annotations.values(), *(one.name for one in template.containers)) if template else ()
+        yield from (
+            (*template.annotations.values(), *(container.name for container in template.containers)) if template else ()
+        )
 
 
 def _of_rules(names: _Names, prometheus: Prometheus) -> Verdicts:
+    """Check the label matchers of each alerting rule that *prometheus* loads."""
     rules = [rule for group in prometheus.groups for rule in group.rules]
     recorded = {"ALERTS", *(rule.name for rule in rules if not rule.is_alert)}
     jobs = _jobs(names.selections, prometheus)
     if jobs is None and any(jobs_named_in(prometheus.groups)):
         reason = f"the input does not show all job labels of Prometheus {prometheus.name}"
         yield Note(category=UNKNOWN, subject="jobs in alerting rules", reason=reason)
-    for group, rule in ((own, one) for own in prometheus.groups for one in own.rules if one.is_alert):
-        with suppress(QueryError):
-            whole, seen = parse(rule.expr), set[Matcher]()
-            for selector in (one for one in selectors(whole) if one.name not in recorded):
-                for miss in (one for one in _unmatched(names, jobs, selector) if one.matcher not in seen):
-                    seen.add(miss.matcher)
-                    yield _on_alert(
-                        names.selections, rule, miss, effect=_effect(whole, selector), namespace=group.namespace
-                    )
+    for group in prometheus.groups:
+        for alert in (rule for rule in group.rules if rule.is_alert):
+            with suppress(QueryError):
+                expression, seen = parse(alert.expr), set[Matcher]()
+                for selector in selectors(expression):
+                    if selector.name in recorded:
+                        continue
+                    for miss in _unmatched(names, jobs, selector):
+                        if miss.matcher not in seen:
+                            seen.add(miss.matcher)
+                            effect = _effect(expression, selector)
+                            yield _on_alert(names.selections, alert, miss, effect=effect, namespace=group.namespace)
 
 
 def _unmatched(names: _Names, jobs: _Values | None, selector: Selector) -> Iterator[Unmatched]:
-    """The matchers of *selector* that name nothing."""
-    selections = names.selections
-    if any(one.name == "cluster" for one in selector.matchers):  # it may be about another
+    """Yield the label matchers of *selector* that name no known job, namespace or object."""
+    checker = names.selections
+    if any(matcher.name == "cluster" for matcher in selector.matchers):  # it may be about another cluster
         return
-    naming = [one for one in selector.matchers if one.operator in ("=", "=~") and not one.matches("")]
-    naming = [one for one in naming if "{{" not in one.value and "${" not in one.value]
-    is_of_objects = selector.name.startswith(OF_KUBERNETES)
-    for matcher in (one for one in naming if one.name == "job" and jobs and not jobs.has(one)):
+    name_matchers = [
+        matcher for matcher in selector.matchers if matcher.operator in ("=", "=~") and not matcher.matches("")
+    ]
+    name_matchers = [matcher for matcher in name_matchers if "{{" not in matcher.value and "${" not in matcher.value]
+    is_kubernetes_metric = selector.name.startswith(OF_KUBERNETES)
+    for matcher in (matcher for matcher in name_matchers if matcher.name == "job" and jobs and not jobs.has(matcher)):
         yield Unmatched(matcher, "job", jobs.misspelt(matcher) if jobs else "", "")
-    for matcher in (one for one in naming if one.name == "namespace" and not names.namespaces.has(one)):
+    for matcher in (
+        matcher for matcher in name_matchers if matcher.name == "namespace" and not names.namespaces.has(matcher)
+    ):
         near = names.namespaces.misspelt(matcher)
-        is_known = near or (selections.has_all_namespaces and (is_of_objects or selector.name == "up"))
+        is_known = near or (checker.has_all_namespaces and (is_kubernetes_metric or selector.name == "up"))
         yield Unmatched(matcher, "namespace", near, "" if is_known else "the input may lack it")
         return
-    namespace = next((one.value for one in naming if one[:2] == ("namespace", "=")), "")
-    for matcher in (one for one in naming if is_of_objects and one.name in KINDS and one.value != "POD"):
+    namespace = next((matcher.value for matcher in name_matchers if matcher[:2] == ("namespace", "=")), "")
+    for matcher in (
+        matcher
+        for matcher in name_matchers
+        if is_kubernetes_metric and matcher.name in KINDS and matcher.value != "POD"
+    ):
         if not (values := names.of(matcher.name, namespace)).has(matcher):
             near = (names.of("workload", namespace) if matcher.name == "pod" else values).misspelt(matcher)
-            doubt = "" if near else selections.why_more(namespace, [namespace] if namespace else None, "objects")
-            if selections.cluster.lacks(KINDS[matcher.name], namespace):
+            doubt = "" if near else checker.why_more(namespace, [namespace] if namespace else None, "objects")
+            if checker.cluster.lacks(KINDS[matcher.name], namespace):
                 doubt = "the snapshot lacks that kind"
-            elif matcher.name == "container" and not near and not selections.shows_all([namespace]):
+            elif matcher.name == "container" and not near and not checker.shows_all([namespace]):
                 doubt = "a webhook may add it"
             yield Unmatched(matcher, matcher.name if KINDS[matcher.name] == "Pod" else KINDS[matcher.name], near, doubt)
 
 
-def _effect(whole: Expression, selector: Selector) -> str:
-    """What follows for an alert with the expression *whole* if *selector* gives nothing."""
-    if _needs(whole, selector):
+def _effect(expression: Expression, selector: Selector) -> str:
+    """Describe what happens to an alert's *expression* if *selector* returns no series."""
+    if _needs(expression, selector):
         return "it never fires"
-    if any(selector in selectors(part) for part in missed_parts(whole)):
+    if any(selector in selectors(part) for part in missed_parts(expression)):
         return "it always treats these series as absent"
     return "that part of the expression never matches"
 
 
 def _needs(part: Expression, selector: Selector) -> bool:
-    """Whether *part* gives nothing without series of *selector*."""
+    """Return True if the expression *part* is empty whenever *selector* returns no series."""
     if isinstance(part, Call) and part.function in ("absent", "absent_over_time", "scalar", "vector"):
         return False
     if isinstance(part, Binary) and part.operator in ("or", "unless"):
@@ -293,12 +324,13 @@ def _needs(part: Expression, selector: Selector) -> bool:
     return part == selector or any(_needs(child, selector) for child in children(part))
 
 
-def _on_alert(selections: Selections, rule: Rule, miss: Unmatched, *, effect: str, namespace: str) -> Verdict:
+def _on_alert(checker: Selections, rule: Rule, miss: Unmatched, *, effect: str, namespace: str) -> Verdict:
+    """Build the finding on an unmatched matcher, or a note if the input may lack the object."""
     matcher, noun, near, doubt = miss
     if doubt:
         reason = f"no {noun} in the input has {matcher}; {doubt}"
         return Note(category=UNKNOWN, subject=f"selector of alert {rule.name}", reason=reason, source=rule.source)
     details = f" ({matcher}; did you mean {near}?): {effect}" if near else f" ({matcher}): {effect}"
     place, weight = Place(("Alert", namespace, rule.name)), BLIND if near else LEFTOVER
-    finding = selections.finding(place, f"alert matches no {noun}", details, weight, rule=ALERT)
-    return _at(selections, replace(finding, cause=None), rule.source)
+    finding = checker.finding(place, f"alert matches no {noun}", details, weight, rule=ALERT)
+    return _at(checker, replace(finding, cause=None), rule.source)

@@ -1,4 +1,4 @@
-"""Findings of ``check`` and ``diff`` on manifests that the API server rejects."""
+"""Report manifests that the API server rejects, for ``check`` and ``diff``."""
 
 import re
 from collections.abc import Iterator
@@ -157,11 +157,17 @@ def api_version_findings(placed: Placed, key: Key, version: str, *, before: str,
 
 def unknown_fields(document: Document) -> dict[str, Violation]:
     """Return the unknown fields by their paths without list indexes, which reordering would change."""
-    return {re.sub(r"\[\d+\]", "", one.path): one for one in readable(in_current_version(document.value))[1]}
+    return {
+        re.sub(r"\[\d+\]", "", violation.path): violation
+        for violation in readable(in_current_version(document.value))[1]
+    }
 
 
 def unknown_field_finding(key: Key, field: Violation) -> Finding:
-    """``--validate=strict`` is the default (AddValidateFlags in kubectl pkg/cmd/util/helpers.go)."""
+    """Build the warning on an unknown field.
+
+    kubectl rejects it, because ``--validate=strict`` is the default (AddValidateFlags in pkg/cmd/util/helpers.go).
+    """
     path, hint = tuple(steps(field.path)), f" ({field.hint})" if field.hint else ""
     text = f"kubectl apply rejects the unknown field {field.path}, and other tools may drop it{hint}"
     return _finding(

@@ -1,4 +1,4 @@
-"""Findings on the failure of one node: what goes down with it, and whether its pods fit elsewhere."""
+"""Report what a single node failure takes down, and whether its pods fit elsewhere (N-1 capacity)."""
 
 from collections.abc import Iterator
 
@@ -91,5 +91,6 @@ def _shortages(decision: Decision) -> list[str]:
 
 
 def _lacks_capacity(state: ClusterState, decision: Decision) -> bool:
+    """Return True if the pod is Pending for lack of resources. Placeholders with a negative priority do not count."""
     is_placeholder = state.templates[state.pod_template[decision.pod]].priority < 0
     return not is_placeholder and bool(_shortages(decision))

@@ -1,4 +1,4 @@
-"""Findings on the Pod Security Standards as pods meet them now: refused where a level is enforced, else baseline."""
+"""Report pods that Pod Security admission rejects, or that violate the baseline standard."""
 
 from collections.abc import Iterator
 
@@ -34,25 +34,27 @@ VIOLATIONS = TableSchema(
 
 
 def standard_findings(inspection: Inspection) -> Iterator[Finding]:
-    """An error for each workload whose new pods are refused, a warning for the user's others below baseline."""
+    """Report an error for each workload whose new pods are rejected, and warn of others that violate baseline."""
     for failures in inspection.failures:
         group = failures[0].group
-        if refused := [one for one in failures if one.is_refused]:
+        if rejected := [failure for failure in failures if failure.is_refused]:
             standard = enforced_in(inspection.cluster, group.namespace)
             effect = "cannot restart" if group.pods else "cannot start"
-            yield _located(inspection, refused, ERROR, f"{effect} under the {standard.level} level")
-        elif not group.is_shipped and (below := [one for one in failures if one.violation.level == BASELINE]):
+            yield _located(inspection, rejected, ERROR, f"{effect} under the {standard.level} level")
+        elif not group.is_shipped and (
+            baseline_failures := [failure for failure in failures if failure.violation.level == BASELINE]
+        ):
             add_on = classify_add_on(group)
             yield _located(
                 inspection,
-                below,
+                baseline_failures,
                 INFO if add_on and add_on.needs_host_access else WARNING,
                 "violate the baseline level",
             )
 
 
 def refused_pod_findings(inspection: Inspection) -> Iterator[Finding]:
-    """An error for each bare pod of the manifests that is left out of the cluster, as Pod Security refuses it."""
+    """Report each bare pod manifest that was left out of the cluster because Pod Security rejects it."""
     admitted = {pod.key for pod in inspection.cluster.pods}
     for key, document in inspection.documents.items():
         if key[0] == "Pod" and not document.is_live and name_of(key) not in admitted:
@@ -64,7 +66,7 @@ def refused_pod_findings(inspection: Inspection) -> Iterator[Finding]:
 
 def _located(inspection: Inspection, failures: list[Failed], severity: str, what: str) -> Finding:
     workload = failures[0].group.workload
-    finding = _finding(workload, [one.violation for one in failures], severity, what)
+    finding = _finding(workload, [failure.violation for failure in failures], severity, what)
     return inspection.located(finding, [failures[0].place, Place(workload)])
 
 
@@ -85,10 +87,10 @@ def _finding(key: Key, violations: list[PodViolation], severity: str, what: str)
 
 
 def unknown_standards(inspection: Inspection) -> Iterator[str]:
-    """The sentences on what a snapshot does not show of levels and of the fields that they judge."""
+    """Yield a sentence for each gap in the snapshot that hides Pod Security levels or the fields they check."""
     if inspection.cluster.lacks("Namespace"):
         yield "Pod Security levels are unknown (no Namespaces in the snapshot)"
-    exported = (one for one in inspection.documents.values() if one.origin and one.is_live)
+    exported = (document for document in inspection.documents.values() if document.origin and document.is_live)
     first = next(exported, None)
     if first and first.origin and not first.value["metadata"].get("resourceVersion"):
         lacking = "security contexts" if first.origin.format < WITH_SECURITY_CONTEXTS else "hostPath paths"
@@ -96,13 +98,15 @@ def unknown_standards(inspection: Inspection) -> Iterator[str]:
 
 
 def violations_table(inspection: Inspection) -> Table:
-    """The table ``pod_security``: what is refused first, then the user's own, baseline before restricted."""
-    failures = [failed for own in inspection.failures for failed in own]
-    failures.sort(key=lambda one: (not one.is_refused, one.group.is_shipped, one.violation.level != BASELINE))
+    """Build the table ``pod_security``: rejections first, then the user's workloads, baseline before restricted."""
+    failures = [failed for workload_failures in inspection.failures for failed in workload_failures]
+    failures.sort(
+        key=lambda failure: (not failure.is_refused, failure.group.is_shipped, failure.violation.level != BASELINE)
+    )
     return VIOLATIONS.table(
-        {"workload": one.group.name, "kind": one.group.workload[0], "level": one.violation.level}
-        | {"refused": one.is_refused, "reason": one.violation.reason, "field": str(one.violation.fixes[0])}
-        | dict(zip(("file", "line"), inspection.locate([one.place]), strict=True))
-        | {"shipped": one.group.is_shipped}
-        for one in failures
+        {"workload": failure.group.name, "kind": failure.group.workload[0], "level": failure.violation.level}
+        | {"refused": failure.is_refused, "reason": failure.violation.reason, "field": str(failure.violation.fixes[0])}
+        | dict(zip(("file", "line"), inspection.locate([failure.place]), strict=True))
+        | {"shipped": failure.group.is_shipped}
+        for failure in failures
     )

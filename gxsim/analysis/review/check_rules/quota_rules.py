@@ -1,4 +1,7 @@
-"""Findings of ``check`` on quotas that are smaller than the replicas, a rollout, a run or an autoscaler need."""
+"""Report ResourceQuotas that are too small for a workload's replicas, rollouts, CronJob runs or HPA.
+
+Workloads are checked one at a time; ``gxsim headroom`` scales all HPAs at once.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -9,8 +12,8 @@ from gxsim.analysis.placement.increments import pod_makers
 from gxsim.analysis.placement.unschedulable import who_refuses
 from gxsim.analysis.rbac.pod_groups import Place
 from gxsim.analysis.review.base.inspection import Inspection
+from gxsim.analysis.review.base.next_pod import EFFECTS, FINE, NO_SURGE, STUCK, rollout_bounds, rollout_effect
 from gxsim.analysis.review.base.object_counts import MADE, PODS, ObjectCounts
-from gxsim.analysis.review.base.rollout_limits import EFFECTS, FINE, NO_SURGE, STUCK, rollout_bounds, rollout_effect
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, name_of
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.volume.ephemeral_claims import claim_from, lacking_claims
@@ -25,35 +28,37 @@ RULE, QUOTA = "quota", "ResourceQuota"
 
 
 def quota_findings(inspection: Inspection) -> Iterator[Finding]:
-    """What quotas keep from each workload once terminating pods are gone, while all others stay as they are."""
+    """Report what quotas deny each workload once terminating pods are gone, with all other workloads unchanged."""
     if not inspection.cluster.quotas:
         return
     state = inspection.state.copy()
-    admission, makers, of_root = Admission(state), pod_makers(state), pods_by_root(state)
+    admission, makers, workload_pods = Admission(state), pod_makers(state), pods_by_root(state)
     counts = ObjectCounts(inspection, admission)
     jobs = (row for row, owner in enumerate(state.owners) if owner.kind in ("Job", "CronJob"))
-    busy = {state.owners[row].namespace for row in jobs if state.pod_active[of_root.get(row, [])].any()}
+    busy = {state.owners[row].namespace for row in jobs if state.pod_active[workload_pods.get(row, [])].any()}
     for row, owner in enumerate(state.owners):
         if owner.parent != NO_OWNER or owner.deleted or not admission.quotas.get(owner.namespace):
             continue
-        pods = [pod for pod in of_root[row] if state.pod_active[pod]]
-        runs = bool(owner.workload.cron and not owner.workload.cron.suspend)
-        if not (wanted := 1 if runs else _wanted(state, row, pods)):
+        pods = [pod for pod in workload_pods[row] if state.pod_active[pod]]
+        is_active_cron_job = bool(owner.workload.cron and not owner.workload.cron.suspend)
+        if not (wanted := 1 if is_active_cron_job else _wanted(state, row, pods)):
             continue
         yield from _too_few_objects(inspection, counts, row)
-        if runs and owner.namespace in busy:  # the pods of Jobs will free their share
+        if is_active_cron_job and owner.namespace in busy:  # running Job pods will free their share
             continue
         pods = [pod for pod in pods if state.pod_node[pod] != PENDING or not lacking_claims(state, pod)]
-        room, denial = admission.room(state, makers[row], now=inf, claims=_next_claims(state, row, len(pods)))
-        if (of_pods := counts.room(owner.namespace, PODS)) and (denial is None or of_pods.more < room):
-            _, room, denial = of_pods
-        # That the pods which run could not be created again is said by the rule on restarts.
+        spare_pods, denial = admission.room(state, makers[row], now=inf, claims=_next_claims(state, row, len(pods)))
+        if (pod_count_headroom := counts.room(owner.namespace, PODS)) and (
+            denial is None or pod_count_headroom.more < spare_pods
+        ):
+            _, spare_pods, denial = pod_count_headroom
+        # The restart rule reports running pods that could not be recreated.
         if denial and (denial.exceeded_quota or (denial.rule == QUOTA_UNSTATED and len(pods) < wanted)):
-            yield from _too_small(inspection, owner.full_key, denial, wanted=wanted, most=len(pods) + room)
+            yield from _too_small(inspection, owner.full_key, denial, wanted=wanted, max_pods=len(pods) + spare_pods)
 
 
 def _wanted(state: ClusterState, row: int, pods: Sequence[int]) -> int:
-    """How many lasting pods the workload in *row*, which has *pods*, is to have."""
+    """Return the desired pod count of the workload in *row*, whose current pods are *pods*; 0 for Jobs."""
     owner = state.owners[row]
     if owner.kind == "DaemonSet":
         return len(pods) + sum(1 for _ in missing_pods(state, row, pods))
@@ -61,31 +66,33 @@ def _wanted(state: ClusterState, row: int, pods: Sequence[int]) -> int:
 
 
 def _next_claims(state: ClusterState, row: int, pods: int) -> tuple[Claim, ...]:
-    """The claims that come with one more pod of the workload in *row*, which has so many *pods*."""
+    """Return the PVCs that one more pod would create, for the workload in *row* that has *pods* pods."""
     owner, workload = state.owners[row], state.owners[row].workload
-    lasting = next_pod(state, row, workload.first_ordinal + pods).claims if workload.claim_templates else ()
-    return *lasting, *(claim_from(state, one, owner.namespace, one.name) for one in owner.template.ephemeral_volumes)
+    persistent = next_pod(state, row, workload.first_ordinal + pods).claims if workload.claim_templates else ()
+    return *persistent, *(
+        claim_from(state, volume, owner.namespace, volume.name) for volume in owner.template.ephemeral_volumes
+    )
 
 
 def _too_few_objects(inspection: Inspection, counts: ObjectCounts, row: int) -> Iterator[Finding]:
-    """The finding where a quota refuses the object that the next rollout or run in *row* makes, or a later one."""
+    """Report an object-count quota that blocks the next or a later rollout or run of the workload in *row*."""
     key = inspection.state.owners[row].full_key
     if key[0] not in MADE:
         return
     resource, kind = MADE[key[0]]
-    room, kept = counts.room(key[1], resource), counts.still_kept(row)
-    if room is None or room.more > kept:
+    headroom, kept = counts.room(key[1], resource), counts.still_kept(row)
+    if headroom is None or headroom.more > kept:
         return
     what, field = ("run", "successfulJobsHistoryLimit") if kind == "Job" else ("rollout", "revisionHistoryLimit")
     text, clause = f"the next {what} cannot start", f" because it needs a new {kind}"
-    needed = room.present + 1
-    if room.more:
-        text, clause = f"only {counted(room.more, f'more {what}')} can start", f" because {field} keeps old {kind}s"
+    needed = headroom.present + 1
+    if headroom.more:
+        text, clause = f"only {counted(headroom.more, f'more {what}')} can start", f" because {field} keeps old {kind}s"
         needed += kept
-    most = int(counts.quotas[key[1]][room.denial.rule_name].hard[resource].value)
-    severity = WARNING if room.more else ERROR
+    limit = int(counts.quotas[key[1]][headroom.denial.rule_name].hard[resource].value)
+    severity = WARNING if headroom.more else ERROR
     yield _finding(
-        inspection, key, room.denial, severity=severity, text=text, clause=clause, admitted=(most, needed, kind)
+        inspection, key, headroom.denial, severity=severity, text=text, clause=clause, admitted=(limit, needed, kind)
     )
 
 
@@ -99,9 +106,9 @@ def _finding(
     clause: str,
     admitted: tuple[int, int, str],
 ) -> Finding:
-    """The finding that says *text*; *admitted* is how many the quota admits, of how many, and of what."""
-    (most, needed, noun), quota = admitted, (QUOTA, key[1], denial.rule_name)
-    share = f"{most} of {counted(needed, noun)}"
+    """Build a quota finding from *text* and *clause*. *admitted* is (number admitted, number needed, noun)."""
+    (limit, needed, noun), quota = admitted, (QUOTA, key[1], denial.rule_name)
+    share = f"{limit} of {counted(needed, noun)}"
     why = f"ResourceQuota {denial.rule_name} admits {share}, limited by {listed(denial.resources)}"
     unlocated = Finding(
         object=name_of(key),
@@ -118,28 +125,28 @@ def _finding(
         cause=quota,
         root_cause=quota,
         workloads=(key,),
-        weight=needed - most,
+        weight=needed - limit,
     )
     return inspection.located(unlocated, [Place(quota, ("spec", "hard", *denial.resources[:1])), Place(key)])
 
 
-def _too_small(inspection: Inspection, key: Key, denial: Denial, *, wanted: int, most: int) -> Iterator[Finding]:
-    """The findings on a workload that is to have *wanted* pods, and may have *most* as *denial* says."""
+def _too_small(inspection: Inspection, key: Key, denial: Denial, *, wanted: int, max_pods: int) -> Iterator[Finding]:
+    """Report the effects of a quota that admits at most *max_pods* pods of a workload that wants *wanted*."""
 
     def finding(severity: str, text: str, needed: int, clause: str = "") -> Finding:
         return _finding(
-            inspection, key, denial, severity=severity, text=text, clause=clause, admitted=(most, needed, "pod")
+            inspection, key, denial, severity=severity, text=text, clause=clause, admitted=(max_pods, needed, "pod")
         )
 
-    if most < wanted:
+    if max_pods < wanted:
         text = "the next run gets no pod" if key[0] == "CronJob" else "some replicas are rejected"
         yield replace(finding(ERROR, text, wanted), effect=Verdict.DEGRADED)
-    if most < wanted or key[0] == "CronJob":
+    if max_pods < wanted or key[0] == "CronJob":
         return
     surge, unavailable = rollout_bounds(inspection.side, key, wanted)
-    if (effect := rollout_effect(most - wanted, surge, unavailable)) != FINE:
+    if (effect := rollout_effect(max_pods - wanted, surge, unavailable)) != FINE:
         slower = ", so it takes pods down first" if effect == NO_SURGE else ", so it is slower"
         clause = " because maxUnavailable is 0" if effect == STUCK else slower
         yield finding(ERROR if effect == STUCK else WARNING, EFFECTS[effect], wanted + surge, clause)
-    if (autoscaler := inspection.autoscalers.get(key)) and most < autoscaler.most:
+    if (autoscaler := inspection.autoscalers.get(key)) and max_pods < autoscaler.most:
         yield finding(WARNING, f"HPA {autoscaler.name} cannot reach maxReplicas", autoscaler.most)

@@ -1,4 +1,4 @@
-"""Findings of ``check`` and ``diff`` on classes and HPA targets that the input lacks."""
+"""Report references to classes and HPA targets that the input lacks, for ``check`` and ``diff``."""
 
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
@@ -16,8 +16,9 @@ from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.objects.precedence import identity_of
 
 PRIORITY = "PriorityClass"
-# The rule, and what follows where a cluster lacks the class. Sources: kubernetes plugin/pkg/admission/{priority,
-# runtimeclass}/admission.go, provisionClaim in pkg/controller/volume/persistentvolume/pv_controller.go.
+# The rule ID and the effect of a missing class. Sources: kubernetes
+# plugin/pkg/admission/{priority,runtimeclass}/admission.go, provisionClaim in
+# pkg/controller/volume/persistentvolume/pv_controller.go.
 WITHOUT_CLASS = {
     PRIORITY: ("priority", "new pods are likely rejected"),
     "RuntimeClass": ("not-ready", "new pods are likely rejected"),
@@ -28,14 +29,14 @@ WITHOUT_TARGET = ("selector", "the HPA likely scales nothing")
 
 
 class Reference(NamedTuple):
-    """The field at *path* names the object *target*."""
+    """A field at *path* that names the object *target*."""
 
     target: Key
     path: FieldPath
 
 
 def references(document: Document | None, namespace: str) -> Iterator[Reference]:
-    """The classes that the object of *document* names, and what it scales."""
+    """Yield the classes and the HPA target that *document* refers to."""
     if document is None or kind_of(value := document.value) is None:
         return
     kind, fields = value["kind"], list[tuple[str, FieldPath]]()

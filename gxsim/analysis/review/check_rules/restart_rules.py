@@ -1,4 +1,4 @@
-"""Findings on running pods that could not be created again."""
+"""Report running pods that could not be recreated if they were deleted."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
@@ -39,22 +39,25 @@ OF_PLACEMENT = Note(
 
 
 def restart_findings(inspection: Inspection) -> Iterator[Finding]:
-    """One finding for each workload and reason, but for the refusals that the rule pod-security has."""
-    state, alike = inspection.state, defaultdict[tuple[Key, str, Place, bool], list[int]](list)
+    """Report one finding per workload and obstacle, except for rejections that the pod-security rule reports."""
+    state, pods_by_obstacle = inspection.state, defaultdict[tuple[Key, str, Place, bool], list[int]](list)
     obstacles = inspection.restarts.obstacles
-    insecure = {one.group.workload for own in inspection.failures for one in own if one.is_refused}
+    insecure = {
+        failure.group.workload for failures in inspection.failures for failure in failures if failure.is_refused
+    }
     for pod, obstacle in sorted(obstacles.items()):
         workload = workload_key(state, pod)
         if not (obstacle.denial and obstacle.denial.rule == POD_SECURITY and workload in insecure):
-            alike[workload, obstacle.stage, obstacle.place, obstacle.stops].append(pod)
-    damages = _Damages(inspection)
-    findings = (_finding(inspection, key[0], pods, damages) for key, pods in alike.items())
+            pods_by_obstacle[workload, obstacle.stage, obstacle.place, obstacle.stops].append(pod)
+    impacts = _Damages(inspection)
+    findings = (_finding(inspection, key[0], pods, impacts) for key, pods in pods_by_obstacle.items())
     yield from sorted(findings, key=lambda finding: (-finding.weight, finding.object))
 
 
-def _finding(inspection: Inspection, workload: Key, pods: list[int], damages: "_Damages") -> Finding:
+def _finding(inspection: Inspection, workload: Key, pods: list[int], impacts: "_Damages") -> Finding:
+    """Build the finding on *pods* of one workload that share an obstacle."""
     obstacle, state = inspection.restarts.obstacles[pods[0]], inspection.state
-    weight, damage = damages.of(pods)
+    weight, impact = impacts.of(pods)
     subject = counted(len(pods), "running pod") if pods[1:] else f"pod {state.pod_names[pods[0]]}"
     count, is_bare = counted(len(pods), "pod"), obstacle.stage == CONTROLLER
     name, field = name_of(workload), field_of(obstacle.place)
@@ -65,7 +68,7 @@ def _finding(inspection: Inspection, workload: Key, pods: list[int], damages: "_
         severity=ERROR if obstacle.stops else WARNING,
         before="",
         after=obstacle.reason,
-        message=f"{subject}{damage} {_effect(obstacle)}: {obstacle.reason}",
+        message=f"{subject}{impact} {_effect(obstacle)}: {obstacle.reason}",
         summary=f"{'bare pod' if is_bare else f'{count} of'} {name} {_effect(obstacle)}",
         problem="bare pod, not recreated" if is_bare else problem,
         fix=f"Run {name} under a controller" if is_bare else f"Correct {field}",
@@ -76,8 +79,8 @@ def _finding(inspection: Inspection, workload: Key, pods: list[int], damages: "_
         weight=weight + len(pods) / (len(pods) + 1),
         obstacle=_in_short(obstacle) if obstacle.stops else "",
     )
-    own = Place(("Pod", workload[1], state.pod_names[pods[0]]))
-    return inspection.located(finding, [obstacle.place, Place(workload), own])
+    pod_place = Place(("Pod", workload[1], state.pod_names[pods[0]]))
+    return inspection.located(finding, [obstacle.place, Place(workload), pod_place])
 
 
 def _in_short(obstacle: Obstacle) -> str:
@@ -95,24 +98,28 @@ def _effect(obstacle: Obstacle) -> str:
 
 
 class _Damages:
-    """What Services and quorums lose with pods that stay away."""
+    """Estimates the impact on Services and quorums of pods that are not replaced."""
 
     def __init__(self, inspection: Inspection):
         self.state, self.model = inspection.state, inspection.case.model
 
     def of(self, pods: Sequence[int]) -> tuple[float, str]:
-        """The weight of *pods*, and the words that follow their name."""
+        """Return the ranking weight of losing *pods*, and a bracketed remark on the impact (empty if there is none)."""
         counts = Counter(service for pod in pods for service in self._services.get(pod, ()))
-        whole = sorted((count, name) for (name, ready), count in counts.items() if count == ready)
-        if whole and whole[0][0] == 1:
-            return LAST_ENDPOINT, f" (the only ready endpoint of Service {whole[0][1]})"
+        emptied_services = sorted((count, name) for (name, ready), count in counts.items() if count == ready)
+        if emptied_services and emptied_services[0][0] == 1:
+            return LAST_ENDPOINT, f" (the only ready endpoint of Service {emptied_services[0][1]})"
         if group := next((self._quorums[pod] for pod in pods if pod in self._quorums), ""):
             return QUORUM, f" (part of the quorum of {group})"
-        return (ALL_ENDPOINTS, f" (all ready endpoints of Service {whole[0][1]})") if whole else (0.0, "")
+        return (
+            (ALL_ENDPOINTS, f" (all ready endpoints of Service {emptied_services[0][1]})")
+            if emptied_services
+            else (0.0, "")
+        )
 
     @cached_property
     def _services(self) -> dict[int, list[tuple[str, int]]]:
-        """The Services of each ready pod, with the number of their ready endpoints."""
+        """The Services of each ready pod, with their number of ready endpoints."""
         services = defaultdict[int, list[tuple[str, int]]](list)
         for name, periods in member_rows(self.state, self.state.cluster.services).items():
             ready = [pod for pod in ever(periods) if self.state.pod_ready[pod]]
@@ -122,7 +129,7 @@ class _Damages:
 
     @cached_property
     def _quorums(self) -> dict[int, str]:
-        """The consensus group or store in which each pod votes."""
+        """The name of the consensus group or datastore in which each pod votes."""
         state = self.state
         voters = {owner: store.name for store in stores(state) if has_several(state, store) for owner in store.voters}
         names = {pod: voters[root] for pod, root in enumerate(roots(state).tolist()) if root in voters}
@@ -132,32 +139,37 @@ class _Damages:
 
 
 def unknown_restarts(inspection: Inspection, namespace: str) -> Iterator[str]:
-    """The sentence on the running pods of *namespace*, or of all, that need what the input does not show."""
+    """Yield a sentence on running pods that need objects missing from the input. An empty *namespace* means all."""
     state, restarts = inspection.state, inspection.restarts
     running = [pod for pod in restarts.running if is_in_namespace(state.pod_key(pod), namespace)]
-    kinds = [sorted({one.kind for one in restarts.unknown[pod]}) for pod in running if pod in restarts.unknown]
+    kinds = [
+        sorted({required.kind for required in restarts.unknown[pod]}) for pod in running if pod in restarts.unknown
+    ]
     if kinds:
-        counts = Counter(kind for own in kinds for kind in own).most_common()
-        needs = listed([f"{kind}s" for kind, _ in counts], 3)
+        counts = Counter(kind for pod_kinds in kinds for kind in pod_kinds).most_common()
+        missing = listed([f"{kind}s" for kind, _ in counts], 3)
         pods = f"{len(kinds)} of {counted(len(running), 'running pod')}"
-        yield f"Restarts of {pods} are unchecked ({needs} not in the input)"
+        yield f"Restarts of {pods} are unchecked ({missing} not in the input)"
 
 
 def unknown_on_absent_nodes(inspection: Inspection) -> Iterator[str]:
-    """The sentence on the pods that are bound to a node which the input lacks."""
+    """Yield a sentence on pods bound to nodes that the input lacks."""
     if pods := inspection.cluster.pods_of_absent_nodes:
         nodes = listed(sorted({pod.node_name for pod in pods}), 2)
         yield f"Restarts of {counted(len(pods), 'pod')} are unchecked (the input lacks {nodes})"
 
 
 def restart_notes(inspection: Inspection) -> Iterator[Note]:
-    """What is judged without running pods, and which kinds of admission a snapshot does not have."""
+    """Yield the assumptions behind the restart findings, such as admission objects that the snapshot lacks."""
     cluster = inspection.cluster
     if not inspection.restarts.running:
-        yield from [NOTHING_RUNS] * (not cluster.pods_of_absent_nodes)
+        if not cluster.pods_of_absent_nodes:
+            yield NOTHING_RUNS
         return
     if (inspection.state.pod_origin[inspection.restarts.running] == ORIGIN_PLACEMENT).any():
         yield OF_PLACEMENT
     kinds = [f"{kind}s" for kind in cluster.lacking("ResourceQuota", "LimitRange")]
-    if kinds := kinds + ["admission webhooks"] * all(map(cluster.lacks, WEBHOOK_KINDS)):
+    if all(map(cluster.lacks, WEBHOOK_KINDS)):
+        kinds.append("admission webhooks")
+    if kinds:
         yield Note(category=ASSUMED, subject=listed(kinds), reason="not in the snapshot, so they reject no pod")

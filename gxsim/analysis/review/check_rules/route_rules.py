@@ -1,4 +1,4 @@
-"""Findings of ``check`` and ``diff`` on routes and Services that lead to no pod."""
+"""Report routes and Services that lead to no pod, for ``check`` and ``diff``."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -30,7 +30,7 @@ Services = Mapping[Key, Service]
 
 
 class Link(NamedTuple):
-    """The *route* sends requests to a *port* of a *service*: its number or name, or None for any."""
+    """A backend of a *route*: a *service* and its *port*, which is a number, a name or None for any."""
 
     route: Key
     service: Key
@@ -87,20 +87,23 @@ def broken_route_finding(link: Link, path: FieldPath, services: Services, *, abs
 
 def index_services(side: Side) -> Services:
     """Index the Services by their keys."""
-    return {(SERVICE, one.namespace, one.name): one for one in side.state.cluster.services}
+    return {(SERVICE, service.namespace, service.name): service for service in side.state.cluster.services}
 
 
 def find_written_endpoints(case: Case) -> dict[Key, Key]:
-    """The Services that manifests give addresses, each with such an object; those of a snapshot follow the selector."""
-    found = {}
-    for one in (one for one in case.objects if one.kind in KINDS and not one.is_live):
-        if (identity := identity_of(one)) and (written := written_endpoints(one.value)) and written.addresses:
-            found[SERVICE, identity[2] or DEFAULT_NAMESPACE, written.service[1]] = identity[1:]
-    return found
+    """Map each Service with manually defined endpoints to the manifest that defines them.
+
+    Live endpoints are ignored, because they follow the selector.
+    """
+    manifests = {}
+    for document in (document for document in case.objects if document.kind in KINDS and not document.is_live):
+        if (identity := identity_of(document)) and (written := written_endpoints(document.value)) and written.addresses:
+            manifests[SERVICE, identity[2] or DEFAULT_NAMESPACE, written.service[1]] = identity[1:]
+    return manifests
 
 
 def _paths(value: Any, pattern: list[str]) -> Iterator[FieldPath]:
-    """The paths in *value* that fit *pattern*."""
+    """Yield the field paths in *value* that match *pattern*, in which ``*`` stands for every list index."""
     if not pattern:
         yield ()
         return
@@ -110,8 +113,12 @@ def _paths(value: Any, pattern: list[str]) -> Iterator[FieldPath]:
 
 
 def find_links(case: Case) -> dict[Link, FieldPath]:
-    """What the routes of *case* send requests to, and where they say so."""
-    routes = {key[1:]: one.value for one in case.objects if one.kind in BACKENDS and (key := identity_of(one))}
+    """Map each Service backend of the routes in *case* to its field path."""
+    routes = {
+        key[1:]: document.value
+        for document in case.objects
+        if document.kind in BACKENDS and (key := identity_of(document))
+    }
     links = dict[Link, FieldPath]()
     for route, value in ((route, in_current_version(value)) for route, value in routes.items()):
         for path in (path for pattern in BACKENDS[route[0]] for path in _paths(value, pattern.split("."))):
@@ -130,5 +137,5 @@ def is_resolved(link: Link, services: Services) -> bool:
     """Return True if the Service of *link* exists and has its port."""
     if (service := services.get(link.service)) is None:
         return False
-    ports = (name for one in service.ports for name in (one.port, one.name))
+    ports = (name for port in service.ports for name in (port.port, port.name))
     return link.port is None or service.type == EXTERNAL_NAME or link.port in ports

@@ -1,4 +1,7 @@
-"""Whether a selector that matches nothing in the input matches nothing in the cluster, and the finding if so."""
+"""Decide whether a selector that matches nothing in the input also matches nothing in the cluster.
+
+The input may be only part of the cluster. Where a match could exist elsewhere, the result is a note, not a finding.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -22,21 +25,23 @@ from gxsim.model.k8s.selectors import LabelSelector
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL
 from gxsim.util.units import listed
 
-Verdict = Finding | Note  # a Note says what the input does not allow to judge
+Verdict = Finding | Note  # a Note says why the input is inconclusive
 Verdicts = Iterator[Verdict]
-# Ends of API groups whose objects are built in or configure a program that runs already: no pod is made for them.
+# Suffixes of API groups whose objects are built in or only configure a running controller. No operator creates pods for
+# them.
 WITHOUT_PODS = (
     *(".k8s.io", "cert-manager.io", "external-secrets.io", "bitnami.com", "networking.istio.io", "security.istio.io"),
     *("traefik.io", "cilium.io", "projectcalico.org", "kyverno.io"),
 )
-# The weight of findings, by what follows from them.
+# Weights of findings by their effect. Any weight above 0 makes the finding an error.
 OUTAGE, UNPROTECTED, BLIND, LEFTOVER = 3.0, 2.0, 1.0, 0.0
 
 
 class Miss(NamedTuple):
-    """A *selector* matches nothing; *near* comes nearest. *doubt* says why the cluster may have a match all the same.
+    """A *selector* that matches nothing, and its nearest miss.
 
-    *is_mistake* says that *near* is what was meant, by a typo or by its name.
+    *doubt* says why the cluster may still have a match. *is_mistake* means that *near* was the intended target, judging
+    by a typo or by its name.
     """
 
     selector: LabelSelector | None
@@ -49,22 +54,24 @@ class Miss(NamedTuple):
 
 
 def missed_port(members: Sequence[Member], name: str, protocol: str) -> str:
-    """The names of ports that *members* have in place of *name*, in a clause; empty where one has it or may have.
+    """Describe the named ports that *members* have instead of *name*; empty if one has it or may have it.
 
-    Without a *protocol* any counts.
+    An empty *protocol* matches any.
     """
-    if not members or any(one.template is None for one in members):
+    if not members or any(member.template is None for member in members):
         return ""
-    ports = {port for one in members if one.template for port in one.template.named_ports}
-    if any(own == name and protocol in ("", own_protocol) for own, own_protocol in ports):
+    ports = {port for member in members if member.template for port in member.template.named_ports}
+    if any(port_name == name and protocol in ("", port_protocol) for port_name, port_protocol in ports):
         return ""
-    names = {f"{own} over {own_protocol}" if own == name else own for own, own_protocol in ports}
-    nearest = sorted(names, key=lambda own: (not is_misspelt(name, own), own))
+    names = {
+        f"{port_name} over {port_protocol}" if port_name == name else port_name for port_name, port_protocol in ports
+    }
+    nearest = sorted(names, key=lambda port_name: (not is_misspelt(name, port_name), port_name))
     return f"found {listed(nearest, 3)}" if names else "no port is named"
 
 
 class Selections:
-    """The ``pods`` and the ``namespaces`` of *inspection*, and how much of the cluster they are."""
+    """Matches selectors against the ``pods`` and ``namespaces`` of the input, and builds the findings on misses."""
 
     def __init__(self, inspection: Inspection):
         self.inspection, self.cluster = inspection, inspection.cluster
@@ -77,7 +84,7 @@ class Selections:
         self._selected: dict[LabelSelector, frozenset[str]] = {}
 
     def shows_all(self, namespaces: Namespaces) -> bool:
-        """Whether a snapshot has all pods of *namespaces*."""
+        """Return True if a snapshot contains all pods of *namespaces*."""
         cluster = self.cluster
         if cluster.has_all_pods or (self.has_all_namespaces and SYSTEM_NAMESPACE in cluster.shown_namespaces):
             return True
@@ -86,22 +93,24 @@ class Selections:
 
     @cached_property
     def has_all_namespaces(self) -> bool:
-        """Whether the Namespaces of the input are those of the cluster, each of which has that of the system."""
+        """Whether the input lists every Namespace of the cluster. Such a list always includes kube-system."""
         document = self.inspection.documents.get(("Namespace", "", SYSTEM_NAMESPACE))
         return bool(document) and "Namespace" in self.cluster.exported_kinds and not self.cluster.exported_namespaces
 
     def namespaces_of(self, selector: LabelSelector) -> frozenset[str] | None:
-        """The namespaces that *selector* matches, or may match as the input lacks their labels; None for all."""
+        """Return the namespaces that *selector* matches, or may match as their labels are unknown; None for all."""
         if not selector.requirements:
             return None
         if selector not in self._selected:
-            by_name = LabelSelector(tuple(one for one in selector.requirements if one.key == NAMESPACE_LABEL))
+            by_name = LabelSelector(
+                tuple(requirement for requirement in selector.requirements if requirement.key == NAMESPACE_LABEL)
+            )
             members = (*self.namespaces.matching(selector, None), *self._without_labels.matching(by_name, None))
-            self._selected[selector] = frozenset(one.key[2] for one in members)
+            self._selected[selector] = frozenset(member.key[2] for member in members)
         return self._selected[selector]
 
     def missed_namespaces(self, selector: LabelSelector) -> Miss | None:
-        """That *selector* matches no namespace; None where it may match one."""
+        """Return the miss if *selector* matches no namespace, or None if it may match one."""
         if self.namespaces_of(selector) != frozenset():
             return None
         near = self.namespaces.nearest(selector, None)
@@ -112,9 +121,9 @@ class Selections:
     def missed(
         self, key: Key, selector: LabelSelector | None, namespaces: Namespaces, likely: Sequence[Member] = ()
     ) -> Miss | None:
-        """That *selector* of the object with *key* matches no pod in *namespaces*; None where it matches one.
+        """Return the miss if the *selector* of the object *key* matches no pod in *namespaces*, and otherwise None.
 
-        The *likely* pods are taken to be meant, unless others are by a typo.
+        The *likely* pods are assumed to be the intended target, unless a typo points to others.
         """
         if selector is None:
             return Miss(None, is_mistake=True)
@@ -125,10 +134,11 @@ class Selections:
         return Miss(selector, near, self._doubt(key, selector, namespaces, near), is_mistake)
 
     def _doubt(self, key: Key, selector: LabelSelector, namespaces: Namespaces, near: Near | None) -> str:
-        makers = self._custom_resources
-        values = (value for one in selector.requirements for value in one.values)
-        named = (maker for value in values for maker in makers.get(value, ()))
-        if maker := next((one for one in named if namespaces is None or one[1] in namespaces), None):
+        """Explain why the cluster may have pods that *selector* matches; empty if it presumably has none."""
+        custom_resources = self._custom_resources
+        values = (value for requirement in selector.requirements for value in requirement.values)
+        named = (maker for value in values for maker in custom_resources.get(value, ()))
+        if maker := next((resource for resource in named if namespaces is None or resource[1] in namespaces), None):
             return f"an operator may create matching pods for {maker[0]} {name_of(maker)}"
         if near and near.is_typo:
             return ""
@@ -136,20 +146,28 @@ class Selections:
             return f"the pods of {name_of(near.member.key)} may change their own labels"
         return self.why_more(key[1], namespaces, "pods")
 
-    def why_more(self, own: str, namespaces: Namespaces, noun: str) -> str:
-        """Why *namespaces* may have objects that the input lacks; empty where they are taken to have none.
+    def why_more(self, selector_namespace: str, namespaces: Namespaces, noun: str) -> str:
+        """Explain why *namespaces* may have objects that the input lacks; empty if the input is assumed complete.
 
-        Manifests are taken to have all of the namespace of the selector, its *own*, if they have workloads there.
+        Manifests are assumed to cover the selector's own namespace if they have workloads there, except for
+        kube-system. *noun* names the objects in the explanation.
         """
-        if maker := self._unseen_makers.get(own):
+        if maker := self._unseen_makers.get(selector_namespace):
             return f"an operator may create matching {noun} for {maker[0]} {name_of(maker)}"
-        is_own = namespaces is not None and len(namespaces) == 1 and own in namespaces and own != SYSTEM_NAMESPACE
+        is_same_namespace = (
+            namespaces is not None
+            and len(namespaces) == 1
+            and selector_namespace in namespaces
+            and selector_namespace != SYSTEM_NAMESPACE
+        )
         return (
-            "" if (is_own and own in self.with_pods) or self.shows_all(namespaces) else f"the input may lack the {noun}"
+            ""
+            if (is_same_namespace and selector_namespace in self.with_pods) or self.shows_all(namespaces)
+            else f"the input may lack the {noun}"
         )
 
     def why_more_ports(self, members: Sequence[Member]) -> str:
-        """Why the pods of *members* may have ports that their templates lack; empty where nothing says so."""
+        """Explain why the pods of *members* may have ports that their templates lack; empty if nothing suggests so."""
         for key, labels, template in members:
             names = (*labels, *(template.annotations if template else ()), *self.cluster.namespaces.get(key[1], ()))
             is_seen = any(is_real for _, is_real in self.pods.nodes.get(key, ()))
@@ -160,16 +178,16 @@ class Selections:
         return ""
 
     def _may_label_itself(self, near: Near) -> bool:
-        """Whether the pods lack only labels that they may write themselves, as a database does for its primary."""
+        """Return True if the pods lack only labels that they may patch themselves, as a database primary does."""
         template = near.member.template
-        if template is None or not near.unmet or any(one.key in template.labels for one in near.unmet):
+        if template is None or not near.unmet or any(requirement.key in template.labels for requirement in near.unmet):
             return False
         permissions, account = self.inspection.permissions, account_of(template)
         request = Request(verb="patch", resource="pods", namespace=template.namespace)
         return any(grant.allows(request) for grant in permissions.grants(account, ()))
 
     def idle(self, place: Place, subject: str, miss: Miss, effect: str, weight: float = LEFTOVER) -> Verdict:
-        """The finding that *subject* at *place* selects no pod, with its *effect*; a note where *miss* is in doubt."""
+        """Build the finding that *subject* at *place* selects no pod, or a note if the miss is in doubt."""
         if miss.doubt:
             return self.unknown(place, f"{selector_text(miss.selector)} matches no pod of the input", miss.doubt)
         finding = idle_selector(place.key, subject, summary=f"{name_of(place.key)}: {subject}")
@@ -182,7 +200,7 @@ class Selections:
     def finding(
         self, place: Place, what: str, details: str, weight: float, *, rule: str = SELECTOR, fix: str = ""
     ) -> Finding:
-        """The finding that says *what* of the field at *place*, then the *details*; an error with a *weight*."""
+        """Build a finding on the field at *place*. *what* is the summary, and *details* complete the message."""
         name = name_of(place.key)
         finding = Finding(
             object=name,
@@ -199,31 +217,34 @@ class Selections:
         return self._weighed(finding, place, weight)
 
     def unknown(self, place: Place, what: str, doubt: str) -> Note:
-        """The note that says *what* of the field at *place*, and the *doubt* for which that is no finding."""
+        """Build the note that *what* would be a finding on the field at *place*, were it not for *doubt*."""
         file, line = self.inspection.locate(self._places(place))
         subject = f"selector of {place.key[0]} {name_of(place.key)}"
-        return Note(category=UNKNOWN, subject=subject, reason=f"{what}; {doubt}", source=f"{file}:{line}" * bool(file))
+        source = f"{file}:{line}" if file else ""
+        return Note(category=UNKNOWN, subject=subject, reason=f"{what}; {doubt}", source=source)
 
     def _weighed(self, finding: Finding, place: Place, weight: float) -> Finding:
+        """Locate *finding* at *place* and set its weight. A positive weight makes it an error."""
         weighed = replace(finding, severity=ERROR if weight else WARNING, weight=weight, path=place.path)
         return self.inspection.located(weighed, self._places(place))
 
     def _places(self, place: Place) -> list[Place]:
-        """*place*, then a pod of its workload for a snapshot that lacks that."""
+        """Return *place*, and a pod of its workload as a fallback for snapshots that lack the workload."""
         return [place, *(Place(("Pod", place.key[1], name)) for name in self.pods.pods.get(place.key, ())[:1])]
 
     @cached_property
     def _without_labels(self) -> Labelled:
-        return Labelled(one for one in self.namespaces.members if one.key not in self.inspection.documents)
+        """The namespaces whose labels are unknown, because the input has no Namespace object for them."""
+        return Labelled(member for member in self.namespaces.members if member.key not in self.inspection.documents)
 
     @cached_property
     def _makers(self) -> Collection[Key]:
-        """The custom resources for which an operator may make pods."""
+        """The custom resources for which an operator may create pods."""
         return [key for key, document in self.inspection.documents.items() if _may_get_pods(document)]
 
     @cached_property
     def _custom_resources(self) -> Mapping[str, list[Key]]:
-        """The same by their names, which operators write into the labels of pods."""
+        """The operator resources by name, because operators put that name into pod labels."""
         by_name = defaultdict[str, list[Key]](list)
         for key in self._makers:
             by_name[key[2]].append(key)
@@ -231,12 +252,12 @@ class Selections:
 
     @cached_property
     def _unseen_makers(self) -> Mapping[str, Key]:
-        """One of them for each namespace, if no snapshot shows its pods."""
+        """An operator resource whose pods no snapshot shows, for each namespace that has one."""
         documents = self.inspection.documents
         return {key[1]: key for key in self._makers if not (documents[key].is_live and self.shows_all([key[1]]))}
 
     def _pods_of_operator(self) -> Iterator[Member]:
-        """The pods of each Prometheus and Alertmanager object, whose labels are known."""
+        """Yield the pods that Prometheus Operator creates for each Prometheus and Alertmanager object."""
         for key, document in self.inspection.documents.items():
             if key[0] in ("Prometheus", "Alertmanager") and is_of_operator(document):
                 from gxsim.monitoring.config.operator_pods import (
@@ -248,7 +269,7 @@ class Selections:
 
 
 def _may_get_pods(document: Document) -> bool:
-    """Whether the object in *document* is a custom resource for which an operator may make pods with unknown labels."""
+    """Return True if *document* is a custom resource for which an operator may create pods with unknown labels."""
     group = str(document.value["apiVersion"]).rpartition("/")[0]
     if document.kind in OPERATOR_KINDS or document.kind.endswith(("Route", "Policy")):
         return False

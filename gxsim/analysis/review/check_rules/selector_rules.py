@@ -1,4 +1,7 @@
-"""The rules of ``check`` on selectors that do nothing, and those among them on Services and disruption budgets."""
+"""Run all selector checks, and check the selectors of Services and PDBs.
+
+The ``ineffective_*`` modules check affinity, network policies and monitoring.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -31,84 +34,91 @@ MOST_NAMED = 3
 
 
 def selector_findings(inspection: Inspection) -> list[Finding]:
-    """What selects nothing or too much, the most damage first."""
-    findings = (one for one in inspection.once(_verdicts) if isinstance(one, Finding))
-    return sorted(findings, key=lambda one: (-one.weight, NAMES.index(one.rule), one.object))
+    """Report selectors that match nothing or too much, most damaging first."""
+    findings = (result for result in inspection.once(_verdicts) if isinstance(result, Finding))
+    return sorted(findings, key=lambda finding: (-finding.weight, NAMES.index(finding.rule), finding.object))
 
 
 def selector_notes(inspection: Inspection) -> list[Note]:
-    """The selectors that match nothing in the input, and may match what it lacks."""
-    return [one for one in inspection.once(_verdicts) if isinstance(one, Note)]
+    """List the selectors that match nothing in the input but may match objects outside it."""
+    return [result for result in inspection.once(_verdicts) if isinstance(result, Note)]
 
 
 def _verdicts(inspection: Inspection) -> list[Finding | Note]:
-    selections = inspection.once(Selections)
-    parts = (_of_services, _of_budgets, placement_verdicts, policy_verdicts, _of_monitoring)
-    return [*dict.fromkeys(verdict for part in parts for verdict in part(selections))]
+    checker = inspection.once(Selections)
+    checks = (_of_services, _of_budgets, placement_verdicts, policy_verdicts, _of_monitoring)
+    return [*dict.fromkeys(result for run_check in checks for result in run_check(checker))]
 
 
-def _of_monitoring(selections: Selections) -> Verdicts:
-    if _may_have_rules(selections.inspection):
+def _of_monitoring(checker: Selections) -> Verdicts:
+    if _may_have_rules(checker.inspection):
         from gxsim.analysis.review.check_rules.ineffective_alerts import (
             monitoring_verdicts,  # start-up time: many clusters have no monitoring
         )
 
-        yield from monitoring_verdicts(selections)
+        yield from monitoring_verdicts(checker)
 
 
 def _may_have_rules(inspection: Inspection) -> bool:
-    """Whether the input has a monitor, a file of Prometheus, or a ConfigMap or Secret that may hold rules."""
+    """Return True if the input has a monitor, a Prometheus file, or a ConfigMap or Secret that may hold rules."""
     documents = inspection.documents.values()
     if inspection.case.monitoring_files or any(map(is_of_operator, documents)):
         return True
-    holders = (one.value for one in documents if one.kind in CONFIGURING_KINDS)
+    holders = (document.value for document in documents if document.kind in CONFIGURING_KINDS)
     return any("expr" in str(holder.get(field)) for holder in holders for field in ("data", "stringData"))
 
 
-# ---- Services -------------------------------------------------------------------------------------------------------
+# ---- Services ----
 
 
-def _of_services(selections: Selections) -> Verdicts:
-    """An operator's own Services are left out: it knows when it makes their pods."""
-    for service in selections.cluster.services:
+def _of_services(checker: Selections) -> Verdicts:
+    """Check the selector and ports of each Service.
+
+    Those owned by an operator are skipped, as it creates their pods.
+    """
+    for service in checker.cluster.services:
         if service.selector is None or service.type == "ExternalName" or service.owner:
             continue
         place = Place(("Service", service.namespace, service.name), ("spec", "selector"))
         scope = [service.namespace]
-        if miss := selections.missed(place.key, service.selector, scope, selections.pods.named(place.key)):
-            is_broken = miss.is_mistake or (service.called_ports and selections.shows_all(scope))
+        if miss := checker.missed(place.key, service.selector, scope, checker.pods.named(place.key)):
+            is_broken = miss.is_mistake or (service.called_ports and checker.shows_all(scope))
             weight = OUTAGE if is_broken else LEFTOVER
-            result = selections.idle(place, "Service", miss, "it has no endpoints", weight)
+            result = checker.idle(place, "Service", miss, "it has no endpoints", weight)
             yield replace(result, effect=Verdict.PERMANENT_OUTAGE) if isinstance(result, Finding) else result
         else:
-            members = [*selections.pods.selected(service.selector, scope)]
-            yield from _missed_ports(selections, service, members)
-            yield from _undeclared_ports(selections, service, members)
-            yield from _strangers(selections, place, service, members)
+            members = [*checker.pods.selected(service.selector, scope)]
+            yield from _missed_ports(checker, service, members)
+            yield from _undeclared_ports(checker, service, members)
+            yield from _strangers(checker, place, service, members)
 
 
-def _missed_ports(selections: Selections, service: Service, members: Sequence[Member]) -> Verdicts:
+def _missed_ports(checker: Selections, service: Service, members: Sequence[Member]) -> Verdicts:
+    """Report named targetPorts that no selected pod declares."""
     for index, port in enumerate(service.ports):
         if isinstance(port.target_port, str) and (missed := missed_port(members, port.target_port, port.protocol)):
             place = Place(("Service", service.namespace, service.name), ("spec", "ports", index, "targetPort"))
             what = f"targetPort {port.target_port} matches no container port"
-            if doubt := selections.why_more_ports(members):
-                yield selections.unknown(place, what, doubt)
+            if doubt := checker.why_more_ports(members):
+                yield checker.unknown(place, what, doubt)
             else:
                 weight = LEFTOVER if service.headless else OUTAGE
                 details = f" ({missed}): port {port.port} has no endpoints"
-                finding = selections.finding(place, what, details, weight, fix=_target_port_fix(service))
+                finding = checker.finding(place, what, details, weight, fix=_target_port_fix(service))
                 yield replace(finding, effect=Verdict.PERMANENT_OUTAGE)
 
 
-def _undeclared_ports(selections: Selections, service: Service, members: Sequence[Member]) -> Iterator[Finding]:
+def _undeclared_ports(checker: Selections, service: Service, members: Sequence[Member]) -> Iterator[Finding]:
+    """Warn of numeric targetPorts that no selected pod declares."""
     templates = [member.template for member in members if member.template]
-    if len(templates) == len(members) and not selections.why_more_ports(members):
-        for one in undeclared_ports(service, templates):
-            place = Place(("Service", service.namespace, service.name), ("spec", "ports", one.position, "targetPort"))
-            effect = f". Requests to port {one.port.port} fail unless the pods listen on the undeclared port"
-            finding = selections.finding(
-                place, f"the Service {one.what}", effect, LEFTOVER, fix=_target_port_fix(service)
+    if len(templates) == len(members) and not checker.why_more_ports(members):
+        for undeclared in undeclared_ports(service, templates):
+            place = Place(
+                ("Service", service.namespace, service.name), ("spec", "ports", undeclared.position, "targetPort")
+            )
+            effect = f". Requests to port {undeclared.port.port} fail unless the pods listen on the undeclared port"
+            finding = checker.finding(
+                place, f"the Service {undeclared.what}", effect, LEFTOVER, fix=_target_port_fix(service)
             )
             yield replace(finding, problem="targetPort is not a container port")
 
@@ -117,63 +127,70 @@ def _target_port_fix(service: Service) -> str:
     return f"Set the targetPort of Service {service.key} to a port that its pods declare"
 
 
-def _strangers(selections: Selections, place: Place, service: Service, members: Sequence[Member]) -> Iterator[Finding]:
-    """Endpoints that are not of the program which the Service is for; a headless one may well list several."""
-    endpoints = {one.key: one for one in members if one.template and service.reaches(one.template)}
+def _strangers(checker: Selections, place: Place, service: Service, members: Sequence[Member]) -> Iterator[Finding]:
+    """Report a Service that also selects pods of an unrelated application. Headless Services may do so on purpose."""
+    endpoints = {member.key: member for member in members if member.template and service.reaches(member.template)}
     if service.headless or len(endpoints) < 2:
         return
     targets = [port.target_port for port in service.ports]
-    serving = [one for one in endpoints.values() if one.template and any(map(one.template.container_with, targets))]
+    serving = [
+        member for member in endpoints.values() if member.template and any(map(member.template.container_with, targets))
+    ]
     what = "Service selects unrelated workloads"
-    keys, programs = {one.key for one in serving}, {_program(one.template) for one in serving}
-    others = (one for one in endpoints.values() if serving and one.key not in keys)
-    if deaf := [one for one in others if _program(one.template) not in programs or one.key[0] in ("Job", "CronJob")]:
-        effect = f"requests for {_names(serving)} also go to {_names(deaf)}, whose pods declare none of its ports"
-        is_now = any(selections.pods.pods.get(one.key) for one in deaf)
-        weight = OUTAGE if is_now and not _are_related([serving[0], deaf[0]], by_name=False) else LEFTOVER
-        yield selections.finding(place, what, f" ({selector_text(service.selector)}): {effect}", weight)
+    keys, programs = {member.key for member in serving}, {_program(member.template) for member in serving}
+    others = (member for member in endpoints.values() if serving and member.key not in keys)
+    if portless := [
+        member for member in others if _program(member.template) not in programs or member.key[0] in ("Job", "CronJob")
+    ]:
+        effect = f"requests for {_names(serving)} also go to {_names(portless)}, whose pods declare none of its ports"
+        is_running = any(checker.pods.pods.get(member.key) for member in portless)
+        weight = OUTAGE if is_running and not _are_related([serving[0], portless[0]], by_name=False) else LEFTOVER
+        yield checker.finding(place, what, f" ({selector_text(service.selector)}): {effect}", weight)
     elif any(port.is_for_users for port in service.ports) and not _are_related([*endpoints.values()]):
         effect = f"requests are balanced across {_names(endpoints.values())}, which run different images"
-        yield selections.finding(place, what, f" ({selector_text(service.selector)}): {effect}", LEFTOVER)
+        yield checker.finding(place, what, f" ({selector_text(service.selector)}): {effect}", LEFTOVER)
 
 
 def _program(template: PodTemplate | None) -> str:
-    """The image of the first container, without registry, tag and digest."""
+    """Return the image name of the first container, without registry, tag and digest."""
     image = template.containers[0].image if template and template.containers else ""
     return image.partition("@")[0].rpartition("/")[2].partition(":")[0]
 
 
 def _are_related(members: Sequence[Member], *, by_name: bool = True) -> bool:
-    """Whether all *members* run one image, or have one name in their labels, as the versions of a program do."""
-    names = [{one.labels.get(label, "") for one in members} for label in NAME_LABELS if by_name]
-    return any(len(own) == 1 and "" not in own for own in [{_program(one.template) for one in members}, *names])
+    """Return True if all *members* run the same image or, if *by_name*, share an application name label."""
+    names = [{member.labels.get(label, "") for member in members} for label in NAME_LABELS if by_name]
+    return any(
+        len(values) == 1 and "" not in values for values in [{_program(member.template) for member in members}, *names]
+    )
 
 
 def _names(members: Iterable[Member]) -> str:
-    return listed([*dict.fromkeys(one.key[2] for one in members)], MOST_NAMED)
+    return listed([*dict.fromkeys(member.key[2] for member in members)], MOST_NAMED)
 
 
-# ---- disruption budgets ---------------------------------------------------------------------------------------------
+# ---- PDBs ----
 
 
-def _of_budgets(selections: Selections) -> Verdicts:
-    budgets = selections.cluster.disruption_budgets
+def _of_budgets(checker: Selections) -> Verdicts:
+    """Report PDBs that select no pod, or the pods of unrelated workloads."""
+    pdbs = checker.cluster.disruption_budgets
 
     @cache
-    def members_of(budget: PodDisruptionBudget) -> list[Member]:
-        return [*selections.pods.selected(budget.selector, [budget.namespace])]
+    def selected_by(pdb: PodDisruptionBudget) -> list[Member]:
+        return [*checker.pods.selected(pdb.selector, [pdb.namespace])]
 
-    covered = {one.key for budget in budgets for one in members_of(budget)}
-    for budget in (budget for budget in budgets if not budget.owner):
-        place = Place(("PodDisruptionBudget", budget.namespace, budget.name), ("spec", "selector"))
-        if miss := selections.missed(place.key, budget.selector, [budget.namespace], selections.pods.named(place.key)):
+    covered = {member.key for pdb in pdbs for member in selected_by(pdb)}
+    for pdb in (pdb for pdb in pdbs if not pdb.owner):
+        place = Place(("PodDisruptionBudget", pdb.namespace, pdb.name), ("spec", "selector"))
+        if miss := checker.missed(place.key, pdb.selector, [pdb.namespace], checker.pods.named(place.key)):
             meant = miss.near.member.key if miss.near and miss.is_mistake else None
-            if meant and meant not in covered and selections.pods.pods.get(meant):
+            if meant and meant not in covered and checker.pods.pods.get(meant):
                 effect, weight = f"a drain may evict all pods of {name_of(meant)} at once", UNPROTECTED
             else:
                 effect, weight = "it protects nothing", LEFTOVER
-            yield selections.idle(place, "PDB", miss, effect, weight)
-        elif len({one.key for one in members_of(budget)}) > 1 and not _are_related(members_of(budget)):
-            names, what = _names(members_of(budget)), "PDB selects unrelated workloads"
+            yield checker.idle(place, "PDB", miss, effect, weight)
+        elif len({member.key for member in selected_by(pdb)}) > 1 and not _are_related(selected_by(pdb)):
+            names, what = _names(selected_by(pdb)), "PDB selects unrelated workloads"
             effect = f"it counts the pods of {names} together"
-            yield selections.finding(place, what, f" ({selector_text(budget.selector)}): {effect}", LEFTOVER)
+            yield checker.finding(place, what, f" ({selector_text(pdb.selector)}): {effect}", LEFTOVER)

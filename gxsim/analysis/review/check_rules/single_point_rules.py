@@ -1,4 +1,7 @@
-"""Findings of ``check`` on single points of failure: what one pod, volume, node or zone takes with it."""
+"""Report single points of failure: what goes down with one pod, volume, node or zone.
+
+The effects come from the ready pods and the dependency graph. ``gxsim lose`` and ``gxsim survive`` give durations.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -33,11 +36,12 @@ from gxsim.util.kernels.quorum import majority
 from gxsim.util.units import counted, listed
 
 RULE = "single-point"
-# What is at stake beside Services and workloads, in the order in which a sentence names it.
+# What can go down besides Services and workloads, in the order in which messages name it.
 NOUNS = {CONTROL_PLANE.kind: "", GROUP: "the quorum of", DNS.kind: "", PATH: "path", CHANNEL: "channel"}
 NOUNS |= {ENTRY: "requests from", WEBHOOK: "webhook"}
 FAILURES = {POD: "pod failure", VOLUME: "PVC failure", GROUP: "one member failure", ZONE: "zone failure"}
-OF_ALL, OF_DOUBT = 10.0, 0.5  # weights of the control plane, a quorum or DNS, and of what only may fail; chosen
+# Assumed weights: of the control plane, a quorum or DNS, and of an object that only may fail.
+OF_ALL, OF_DOUBT = 10.0, 0.5
 SINGLE_POINTS = TableSchema(
     "single_points",
     "What each single point of failure takes down; for a node or zone, only what no single pod or node in it does",
@@ -57,12 +61,12 @@ SINGLE_POINTS = TableSchema(
 
 
 def single_point_findings(inspection: Inspection) -> Iterator[Finding]:
-    """Each loss that stops more than the one pod's own Services."""
+    """Report each single failure that takes down more than the failed pod's own Services."""
     return (_finding(inspection, point) for point in _reported(inspection.single_points))
 
 
 def single_points_table(inspection: Inspection) -> Table:
-    """The table ``single_points``."""
+    """Build the table ``single_points``, with one row per failure and affected object."""
     points = inspection.single_points
     return SINGLE_POINTS.table(
         {"object": _object(points, point), "lost": point.lost.title, "failing": vertex.title, "state": STATES[state]}
@@ -73,7 +77,7 @@ def single_points_table(inspection: Inspection) -> Table:
 
 
 def _reported(points: SinglePoints) -> Iterator[SinglePoint]:
-    """Those that are findings; no node or zone where absent nodes may have what it seems to have alone."""
+    """Yield the single points worth a finding. Nodes and zones are skipped if the input lacks some nodes."""
     unknown = (NODE, ZONE) if points.state.cluster.pods_of_absent_nodes else ()
     judged = (point for point in points.found if point.lost.kind not in unknown)
     return (point for point in judged if not _is_lone(points, point) and _stakes(points, point))
@@ -85,29 +89,38 @@ def reported_nodes(inspection: Inspection) -> set[str]:
 
 
 def lone_replicas(inspection: Inspection) -> list[str]:
-    """The workloads with one ready pod that nothing else is known to need."""
+    """List the workloads that have one ready pod and no known dependants."""
     points = inspection.single_points
-    lone = (one for one in points.found if _is_lone(points, one) and not points.state.pod_static[one.pods[0]])
+    lone = (point for point in points.found if _is_lone(points, point) and not points.state.pod_static[point.pods[0]])
     workloads = (vertex for point in lone for vertex in point.hit if vertex in points.graph.workloads)
     needed = _needed_in_vain(points.graph)
     return sorted(vertex.key for vertex in workloads if vertex.kind not in ONLY_WITH_SERVICE and vertex not in needed)
 
 
 def _needed_in_vain(graph: Graph) -> set[Vertex]:
-    """What is needed, though its loss changes nothing: a policy refuses the need, or stops what has it already."""
-    needs = [need for need, _ in refused_and_stated(graph)]
-    needs += [need for one in failing_by_policies(graph) if one.kind != SERVICE for need in graph.needs(one)]
-    return {one for need in needs for one in (need.target, *graph.backends.get(need.target, ()))}
+    """Return the dependencies whose failure changes nothing, because a policy already denies or breaks the caller."""
+    dependencies = [dependency for dependency, _ in refused_and_stated(graph)]
+    dependencies += [
+        dependency
+        for vertex in failing_by_policies(graph)
+        if vertex.kind != SERVICE
+        for dependency in graph.needs(vertex)
+    ]
+    return {
+        vertex
+        for dependency in dependencies
+        for vertex in (dependency.target, *graph.backends.get(dependency.target, ()))
+    }
 
 
 def at_stake(points: SinglePoints, vertices: Iterable[Vertex]) -> str:
-    """``path buy and shop/web``: those of *vertices* that an answer names; empty without any."""
+    """List the reportable *vertices* in words, such as ``path buy and shop/web``; empty if there are none."""
     named = _named(points, vertices)
     return _listed(named) if named else ""
 
 
 def unknown_without_nodes(inspection: Inspection) -> Iterator[str]:
-    """A sentence on what only nodes would show, where there are pods and the input lacks nodes."""
+    """Yield a sentence on the checks that are skipped because the input lacks some or all nodes."""
     if not inspection.cluster.nodes and inspection.state.pod_active.any():
         yield "Node failures and DaemonSets are unchecked (no nodes in the input)"
     elif inspection.cluster.nodes and inspection.cluster.pods_of_absent_nodes:
@@ -115,72 +128,88 @@ def unknown_without_nodes(inspection: Inspection) -> Iterator[str]:
 
 
 def _is_lone(points: SinglePoints, point: SinglePoint) -> bool:
+    """Return True if *point* is a pod whose failure affects only its own workload and Services."""
     has_quorum = any(vertex.kind == GROUP for vertex in point.hit)
     return point.lost.kind == POD and not (has_quorum or _named(points, (*point.fails, *point.may_fail)))
 
 
 def _stakes(points: SinglePoints, point: SinglePoint) -> list[Vertex]:
-    """What stops or may stop with *point*, but for the workloads that merely lose their pods."""
+    """List what goes down or may go down with *point*, except workloads that merely lose their own pods."""
     hit = (vertex for vertex in point.hit if vertex not in points.graph.workloads)
     return _named(points, (*hit, *point.fails, *point.may_fail))
 
 
 def _named(points: SinglePoints, vertices: Iterable[Vertex]) -> list[Vertex]:
-    """Those of *vertices* that an answer names, the most important first; a workload goes by its Services."""
+    """Select the *vertices* worth naming, most important first. A workload is represented by its Services."""
     graph, kinds = points.graph, [*NOUNS, SERVICE]
-    own = [one for one in vertices if one.kind in kinds or (one in graph.workloads and not graph.selecting(one))]
-    own = [one for one in own if one.kind not in TO_AN_END]
-    return sorted(own, key=lambda one: (kinds.index(one.kind) if one.kind in kinds else len(kinds), one.key))
+    reportable = [
+        vertex
+        for vertex in vertices
+        if vertex.kind in kinds or (vertex in graph.workloads and not graph.selecting(vertex))
+    ]
+    reportable = [vertex for vertex in reportable if vertex.kind not in TO_AN_END]
+    return sorted(
+        reportable, key=lambda vertex: (kinds.index(vertex.kind) if vertex.kind in kinds else len(kinds), vertex.key)
+    )
 
 
 def _listed(vertices: Sequence[Vertex]) -> str:
-    """Name *vertices*. A quorum stands for the Service of the same name."""
+    """List *vertices* in words. A quorum stands for the Service of the same name."""
     groups = {vertex.key for vertex in vertices if vertex.kind == GROUP}
     named = (vertex for vertex in vertices if vertex.kind != SERVICE or vertex.key not in groups)
     return listed([TITLES.get(vertex) or f"{NOUNS.get(vertex.kind, '')} {vertex.key}".strip() for vertex in named])
 
 
 def _weight(vertices: Iterable[Vertex]) -> float:
-    return sum(OF_ALL if one.kind in (CONTROL_PLANE.kind, GROUP, DNS.kind) else 1.0 for one in vertices)
+    return sum(OF_ALL if vertex.kind in (CONTROL_PLANE.kind, GROUP, DNS.kind) else 1.0 for vertex in vertices)
 
 
 def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
-    """Return an error if one pod or node stops a replicated quorum or DNS, unless gxsim chose that node."""
-    points, lost = inspection.single_points, point.lost
+    """Build the finding on *point*.
+
+    It is an error if one pod or node takes down a replicated quorum or all DNS replicas, unless that depends on the
+    simulated placement.
+    """
+    points, failed = inspection.single_points, point.lost
     fails, may_fail = _named(points, (*point.hit, *point.fails)), _named(points, point.may_fail)
     workloads = tuple(dict.fromkeys(_key(points.workloads[pod]) for pod in point.pods))
     name = _object(points, point)
-    if lost.kind == POD and points.workloads[point.pods[0]] in point.hit:  # its own Services go without saying
-        fails = [one for one in fails if one not in point.hit or one.kind == GROUP]
-    fails = [one for one in fails if one.kind == GROUP or _key(one) not in workloads]
-    effects = [f"takes down {_stopped(points, point, fails)}"] * bool(fails or point.further_paths)
-    effects += [f"may take down {_listed(may_fail)}"] * bool(may_fail)
-    effect, is_by_chance = ", and ".join(effects), _is_by_chance(inspection, point)
-    remarks = "; ".join([*["simulated placement"] * is_by_chance, *_remarks(inspection, point)])
-    has_quorum = lost.kind != ZONE and any(points.voters.get(one, 0) > 1 for one in point.hit)
-    cause = workloads[0] if lost.kind in (POD, GROUP) else _cause(inspection, point)
+    if failed.kind == POD and points.workloads[point.pods[0]] in point.hit:  # the outage of its own Services is implied
+        fails = [vertex for vertex in fails if vertex not in point.hit or vertex.kind == GROUP]
+    fails = [vertex for vertex in fails if vertex.kind == GROUP or _key(vertex) not in workloads]
+    effects = []
+    if fails or point.further_paths:
+        effects.append(f"takes down {_stopped(points, point, fails)}")
+    if may_fail:
+        effects.append(f"may take down {_listed(may_fail)}")
+    effect, is_simulated = ", and ".join(effects), _is_by_chance(inspection, point)
+    remarks = ["simulated placement"] if is_simulated else []
+    remarks += _remarks(inspection, point)
+    message = f"losing {_what(points, point)} {effect}"
+    has_quorum = failed.kind != ZONE and any(points.voters.get(vertex, 0) > 1 for vertex in point.hit)
+    cause = workloads[0] if failed.kind in (POD, GROUP) else _cause(inspection, point)
     impact = _impact(inspection, point, fails, may_fail)
     finding = Finding(
         object=name,
         rule=RULE,
-        severity=ERROR if (has_quorum or _has_all_dns_replicas(points, point)) and not is_by_chance else WARNING,
+        severity=ERROR if (has_quorum or _has_all_dns_replicas(points, point)) and not is_simulated else WARNING,
         before="",
         after=effect,
-        message=f"losing {_what(points, point)} {effect}" + f" ({remarks})" * bool(remarks),
+        message=f"{message} ({'; '.join(remarks)})" if remarks else message,
         summary=f"losing {_short(point, name)} {impact}",
-        problem=f"{FAILURES.get(lost.kind, 'failure')} {impact}",
+        problem=f"{FAILURES.get(failed.kind, 'failure')} {impact}",
         fix=_fix(inspection, point, cause, fails),
-        failed_node=lost.name if lost.kind == NODE else "",
+        failed_node=failed.name if failed.kind == NODE else "",
         cause=cause,
         workloads=workloads,
         weight=_weight({*fails, *_services_down(inspection, point)}) + OF_DOUBT * len(may_fail),
     )
-    field = ("spec", "replicas") if lost.kind in (POD, GROUP) else ()
+    field = ("spec", "replicas") if failed.kind in (POD, GROUP) else ()
     return inspection.located(finding, [Place(cause, field), *map(Place, workloads)])
 
 
 def _impact(inspection: Inspection, point: SinglePoint, fails: Sequence[Vertex], may_fail: Sequence[Vertex]) -> str:
-    """Name the worst effect of *point* in a few words."""
+    """Describe the worst effect of *point* in a few words."""
     if CONTROL_PLANE in fails:
         return "takes down the control plane"
     if quorums := [vertex for vertex in fails if vertex.kind == GROUP]:
@@ -227,17 +256,20 @@ def _services_down(inspection: Inspection, point: SinglePoint) -> set[Vertex]:
 
 
 def _has_all_dns_replicas(points: SinglePoints, point: SinglePoint) -> bool:
-    """Return True if DNS fails with one of several nodes. A single DNS pod is a smaller point, and does not count."""
+    """Return True if DNS fails with one of several nodes. A single DNS pod is reported as a pod instead."""
     return point.lost.kind == NODE and len(points.state.nodes) > 1 and DNS in point.fails
 
 
 def _stopped(points: SinglePoints, point: SinglePoint, fails: Sequence[Vertex]) -> str:
-    """*fails* in words; with a node or zone that stops paths which one pod there stops, too, all its paths first."""
+    """List the objects in *fails* in words.
+
+    If a node or zone also takes down paths that one of its pods does, all its paths are named first.
+    """
     if not point.further_paths:
         return _listed(fails)
-    paths = _named(points, (*point.further_paths, *(one for one in fails if one.kind == PATH)))
+    paths = _named(points, (*point.further_paths, *(vertex for vertex in fails if vertex.kind == PATH)))
     requests = "all requests" if set(points.graph.of_kind(PATH)) <= set(paths) else _listed(paths)
-    others = [one for one in fails if one.kind != PATH]
+    others = [vertex for vertex in fails if vertex.kind != PATH]
     return f"{requests}, as well as {_listed(others)}" if others else requests
 
 
@@ -250,39 +282,41 @@ def _key(vertex: Vertex) -> Key:
 
 
 def _cause(inspection: Inspection, point: SinglePoint) -> Key:
-    """The claim that is lost; else the first workload that has too many pods in the node or zone, or a node."""
-    points, lost = inspection.single_points, point.lost
-    if lost.kind == VOLUME:
-        return "PersistentVolumeClaim", lost.namespace, lost.name
+    """Return the object to blame: the failed PVC, else a workload concentrated in the node or zone, else a node."""
+    points, failed = inspection.single_points, point.lost
+    if failed.kind == VOLUME:
+        return "PersistentVolumeClaim", failed.namespace, failed.name
     for subject in _named(points, point.hit):
         if pods := [pod for pod in points.members.get(subject, ((), 0))[0] if pod in point.pods]:
             return _key(points.workloads[pods[0]])
-    return _key(points.nodes_in(lost)[0])
+    return _key(points.nodes_in(failed)[0])
 
 
 def _what(points: SinglePoints, point: SinglePoint) -> str:
-    lost = point.lost
-    if lost.kind == GROUP:
-        voters = points.voters[lost]
-        up = int(majority(voters))  # as none is spare; some may run outside the cluster
+    """Describe the failure from the viewpoint of the finding's object, such as ``its only pod``."""
+    failed = point.lost
+    if failed.kind == GROUP:
+        voters = points.voters[failed]
+        up = int(majority(voters))  # no member is spare; some may run outside the cluster
         return f"any one of its {voters} members" if up == voters else f"one more member ({up} of {voters} are up)"
-    if lost.kind != POD:
-        return f"this {lost.kind.lower()}"
+    if failed.kind != POD:
+        return f"this {failed.kind.lower()}"
     workload = points.workloads[point.pods[0]]
     if workload not in point.hit:
-        return f"its pod {lost.name}"
+        return f"its pod {failed.name}"
     has_more = any(points.state.owners[row].replicas > 1 for row in points.graph.workloads[workload])
     return "its only ready pod" if has_more else "its only pod"
 
 
 def _short(point: SinglePoint, name: str) -> str:
+    """Describe the failure for a summary, such as ``one pod of shop/web``."""
     return {POD: f"one pod of {name}", GROUP: f"one member of {name}", NODE: name}.get(
         point.lost.kind, f"{point.lost.kind.lower()} {name}"
     )
 
 
 def _remarks(inspection: Inspection, point: SinglePoint) -> Iterator[str]:
-    """That a pod cannot move, and how much else goes with a node or zone."""
+    """Yield remarks on a volume that pins the pod, and on further Services that go down with a node or zone."""
     state = inspection.state
     if point.lost.kind == POD:
         nodes = (row for volume in pinning_volumes(state, point.pods[0]) for row in disk_nodes(state, volume))
@@ -297,9 +331,9 @@ def _remarks(inspection: Inspection, point: SinglePoint) -> Iterator[str]:
 
 
 def _is_by_chance(inspection: Inspection, point: SinglePoint) -> bool:
-    """Whether what a node or zone stops rests on pods that the input does not put there."""
+    """Return True if the impact of a node or zone failure depends on pods that gxsim placed."""
     points, state = inspection.single_points, inspection.state
-    subjects = [points.members[one].pods for one in point.hit if one in points.members]
+    subjects = [points.members[vertex].pods for vertex in point.hit if vertex in points.members]
     placed = (state.pod_origin[pod] == ORIGIN_SCHEDULER for pods in subjects for pod in pods)
-    is_of_nodes = any(one.kind == GROUP and one not in points.members for one in point.hit)
-    return point.lost.kind in (NODE, ZONE) and not is_of_nodes and any(placed)
+    has_node_members = any(vertex.kind == GROUP and vertex not in points.members for vertex in point.hit)
+    return point.lost.kind in (NODE, ZONE) and not has_node_members and any(placed)

@@ -1,4 +1,4 @@
-"""Findings on workloads whose next pod, rollout or liveness probe cannot work."""
+"""Report workloads whose next pod, next rollout or liveness probe cannot work."""
 
 from collections.abc import Iterator
 
@@ -48,11 +48,11 @@ def _rejected_cron_jobs(inspection: Inspection) -> Iterator[Finding]:
 
 
 def _pinned_workloads(inspection: Inspection) -> Iterator[Finding]:
-    """Report CronJobs that no node takes, and replicas that their template confines to one node."""
+    """Report CronJobs that fit on no node, and workloads that their template confines to one node."""
     nodes = Nodes(inspection.side)
     for key, owner in inspection.active_workloads.items():
-        causes = nodes.of_template(owner.workload.template)
-        eligible, why = nodes_left(causes), narrowest_cause(causes)
+        masks = nodes.of_template(owner.workload.template)
+        eligible, why = nodes_left(masks), narrowest_cause(masks)
         if key[0] == "CronJob" and not eligible.any():
             severity = WARNING if autoscaler_of(inspection.cluster) else ERROR
             yield Finding.on(key, PINNED, severity, "no node fits the next pod", why=why)
@@ -63,6 +63,7 @@ def _pinned_workloads(inspection: Inspection) -> Iterator[Finding]:
 
 
 def _stuck_rollouts(inspection: Inspection) -> Iterator[Finding]:
+    """Warn of Deployments whose next rollout needs a surge pod that fits on no node."""
     side, surges = inspection.side, Surges(inspection.side)
     for key, owner in inspection.active_workloads.items():
         is_complete = len(side.pods[key]) == owner.replicas  # otherwise its Pending pods are the finding

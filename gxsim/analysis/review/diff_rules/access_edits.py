@@ -1,4 +1,7 @@
-"""Whether the edits of a change can give a permission or open a path to cluster-admin."""
+"""Decide whether a change could affect RBAC permissions or escalation paths.
+
+This cheap test is separate from ``permission``, which is slow to import.
+"""
 
 from typing import Any
 
@@ -6,18 +9,18 @@ from gxsim.analysis.review.base.edits import Edits, at_path, pod_spec_path
 from gxsim.loader.files.documents import Document
 from gxsim.model.k8s.rbac import ACCOUNT, RBAC_KINDS
 
-# The kinds without pods that steps of a path rest on.
+# Kinds without a pod spec on which an escalation step can depend.
 PATH_KINDS = (*RBAC_KINDS, ACCOUNT, "Namespace", "Secret", "Node", "PersistentVolume", "PersistentVolumeClaim")
 POD_FIELDS = (
     *("serviceAccountName", "serviceAccount", "automountServiceAccountToken", "securityContext", "hostPID"),
     *("hostUsers", "volumes", "nodeName", "nodeSelector", "affinity", "tolerations", "runtimeClassName"),
 )
-SET_FIELDS = ("volumeClaimTemplates", "replicas", "ordinals")  # the last two decide the names of its pods
+SET_FIELDS = ("volumeClaimTemplates", "replicas", "ordinals")  # the last two determine the pod names
 CONTAINER_FIELDS = ("securityContext", "volumeMounts", "envFrom", "restartPolicy")
 
 
 def concerns_access(edits: Edits) -> bool:
-    """Whether *edits* concern accounts, roles, Secrets, security contexts, volumes, or the nodes that pods may have."""
+    """Return True if *edits* touch RBAC, ServiceAccounts, Secrets, security contexts, volumes or node selection."""
     return any(
         kind in PATH_KINDS or (pod_spec_path(kind) and _access_fields(kind, old) != _access_fields(kind, new))
         for (kind, _, _), (old, new) in edits.items()
@@ -25,7 +28,7 @@ def concerns_access(edits: Edits) -> bool:
 
 
 def _access_fields(kind: str, document: Document | None) -> list[Any]:
-    """What a path can rest on in the pods of *document*; nothing where there is none."""
+    """List the values of the fields in *document* that an escalation path can depend on."""
     if document is None:
         return []
     spec = at_path(document.value, pod_spec_path(kind))
@@ -34,8 +37,8 @@ def _access_fields(kind: str, document: Document | None) -> list[Any]:
         for container in _items(spec, group):
             secrets = (at_path(variable, ("valueFrom", "secretKeyRef")) for variable in _items(container, "env"))
             fields += [group, *(at_path(container, (name,)) for name in CONTAINER_FIELDS), *filter(None, secrets)]
-    of_set = SET_FIELDS if kind == "StatefulSet" else ()
-    return [*fields, *(at_path(document.value, ("spec", name)) for name in of_set)]
+    stateful_set_fields = SET_FIELDS if kind == "StatefulSet" else ()
+    return [*fields, *(at_path(document.value, ("spec", name)) for name in stateful_set_fields)]
 
 
 def _items(value: Any, name: str) -> list[Any]:

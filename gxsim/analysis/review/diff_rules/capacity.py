@@ -1,4 +1,4 @@
-"""Findings about the whole cluster: what is requested, and what room is left, also with one node less."""
+"""Report cluster-wide changes in resource requests and in headroom, with all nodes and at N-1."""
 
 from collections.abc import Iterator
 from operator import lt
@@ -20,17 +20,17 @@ from gxsim.util.units import counted, human_bytes, human_cpu, listed
 
 
 def crowded_nodes(survival: Table) -> list[str]:
-    """The nodes whose loss leaves more pods Pending than before, by the table ``survival``."""
+    """List the nodes whose failure leaves more pods Pending than before, according to the table ``survival``."""
     return [row["node_lost"] for row in survival.rows() if (row["new_pending"] or 0) > (row["old_pending"] or 0)]
 
 
 def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
-    """More requests, and more pods that stay Pending after the loss of a node."""
+    """Warn if total requests grow, or if a node failure leaves more pods Pending than before."""
     if change.is_restart:
         return
-    more = _more_requested(change)
+    increases = _more_requested(change)
     old, new = (max(filter(None, survival.columns[f"{side}_pending"]), default=0) for side in ("old", "new"))
-    parts = [f"total requests grow: {listed(more)}"] if more else []
+    parts = [f"total requests grow: {listed(increases)}"] if increases else []
     if new > old + max(0, len(change.new.surplus) - len(change.restarted.surplus)):
         parts.append(f"a node failure leaves {counted(new, 'pod')} Pending (was {old})")
     if parts:
@@ -43,12 +43,13 @@ def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
             after=str(new),
             message=text,
             summary=parts[-1],
-            cause=_grown_workload(change) if more and change.has_other_nodes else None,  # else a node would be named
+            # otherwise a node would be blamed
+            cause=_grown_workload(change) if increases and change.has_other_nodes else None,
         )
 
 
 def _grown_workload(change: Change) -> Key | None:
-    """The first edited workload whose pods together request more CPU or memory."""
+    """Return the first edited workload whose pods request more CPU or memory in total, or None."""
 
     def requested(side: Side, key: Key) -> np.ndarray:
         return side.state.template_requests[side.state.pod_template[side.pods.get(key, [])]][:, [CPU, MEMORY]].sum(0)
@@ -57,20 +58,21 @@ def _grown_workload(change: Change) -> Key | None:
 
 
 def _more_requested(change: Change) -> list[str]:
+    """Describe the growth of total CPU and memory requests, such as ``+2 CPU``; empty if neither grows."""
     totals = [side.requested + _of_waiting(change, side) for side in (change.restarted, change.new)]
     amounts = ((CPU, "CPU", human_cpu), (MEMORY, "memory", human_bytes))
     return [f"+{text(totals[1][i] - totals[0][i])} {name}" for i, name, text in amounts if totals[1][i] > totals[0][i]]
 
 
 def _of_waiting(change: Change, side: Side) -> np.ndarray | int:
-    """(resources,) what the replicas request of the workloads that run no pod on either side."""
+    """Sum the requests, per resource, of the replicas of workloads that run no pod on either side."""
     owners = (side.workloads[key] for key in change.waiting if key[0] in WITH_REPLICAS)
     templates = ((owner.replicas, owner.workload.template) for owner in owners)
-    return sum(replicas * side.state.requests_of(one, one.requests) for replicas, one in templates)
+    return sum(replicas * side.state.requests_of(template, template.requests) for replicas, template in templates)
 
 
 class Rooms(NamedTuple):
-    """How many pods of a *size* fit, now and with one node less, on the *old* side and on the *new* one."""
+    """How many more pods of one *size* fit before and after a change, each as (with all nodes, at N-1)."""
 
     size: str
     old: tuple[int, int]
@@ -78,7 +80,7 @@ class Rooms(NamedTuple):
 
     @property
     def gain(self) -> str:
-        """The sentence on more room; empty where there is none, or less of one kind."""
+        """A sentence on the increase in headroom; empty if neither value grows or one of them shrinks."""
         if self.new == self.old or any(map(lt, self.new, self.old)):
             return ""
         changes = [f"{old} → {new}" for old, new in zip(self.old, self.new, strict=True)]
@@ -86,7 +88,10 @@ class Rooms(NamedTuple):
 
 
 def rooms_of(change: Change) -> Rooms | None:
-    """The room for pods of the median size before the change; None unless more is requested or nodes change."""
+    """Measure the headroom on both sides, in pods of the old side's median size.
+
+    Returns None unless the change adds requests or pods, or edits nodes.
+    """
     if change.is_restart:
         return None
     if not (_more_requested(change) or change.has_other_nodes or _pods(change.new) > _pods(change.restarted)):
@@ -99,9 +104,9 @@ def _pods(side: Side) -> int:
     return int(side.state.pod_active.sum()) - len(side.surplus)
 
 
-def headroom_findings(rooms: Rooms) -> Iterator[Finding]:
-    """That fewer pods fit."""
-    size, old, new = rooms
+def headroom_findings(headroom: Rooms) -> Iterator[Finding]:
+    """Warn if fewer pods fit after the change, with all nodes or at N-1."""
+    size, old, new = headroom
     if new[0] < old[0] or new[1] < old[1]:
         summary = f"headroom for pods {size}: {old[0]} → {new[0]} (N-1: {old[1]} → {new[1]})"
         yield Finding(
@@ -116,8 +121,8 @@ def headroom_findings(rooms: Rooms) -> Iterator[Finding]:
 
 
 def _headroom(side: Side, pod: OnePod) -> tuple[int, int]:
-    """How many of *pod* fit now, and after the worst loss of one node."""
+    """Return how many copies of *pod* fit with all nodes, and after the worst single node failure."""
     state, search = side.state, Search(profile=side.placed.framework.profile)
-    now, rooms = room(state, pod, REQUESTS, search).fits, RoomsAfterLosses(state, pod, [REQUESTS], search)
-    after = (rooms.after(side.lose(lost))[0].fits for lost in losses(state, 1))
+    now, after_failures = room(state, pod, REQUESTS, search).fits, RoomsAfterLosses(state, pod, [REQUESTS], search)
+    after = (after_failures.after(side.lose(failed_nodes))[0].fits for failed_nodes in losses(state, 1))
     return now, min(now, min(after, default=0))

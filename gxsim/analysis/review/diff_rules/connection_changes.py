@@ -1,4 +1,4 @@
-"""The connections that a change opens and closes between the workloads that both of its sides have."""
+"""Find the connections that a change opens and closes between workloads that exist on both sides."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
@@ -16,11 +16,14 @@ from gxsim.kube.netpol.ranges import ALL_PORTS, NO_PORTS
 from gxsim.model.base.table import Joined, Table
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS
 
-MOST_CAUSES = 500  # rows for which the edit is looked up
+MOST_CAUSES = 500  # rows for which the causing edit is looked up
 
 
 class Block(NamedTuple):
-    """The change *opens* or closes *ports* from each of *sources* to each of *targets*; it may unless *is_certain*."""
+    """Ports that the change opens or closes from every one of *sources* to every one of *targets*.
+
+    Unless it *is_certain*, this holds only for some of their pods or addresses.
+    """
 
     opens: bool
     sources: list[Party]
@@ -29,33 +32,38 @@ class Block(NamedTuple):
     is_certain: bool
 
     def cause(self, sides: NetworkSides) -> Cause:
-        """The edit that does so for the first pair."""
+        """Return the edit responsible for the first source and target."""
         return sides.cause(self.sources[0], self.targets[0], self.ports, opens=self.opens)
 
 
 def common_workloads(sides: NetworkSides) -> list[Party]:
-    """The workloads after the change that were there before."""
+    """List the workloads of the new side that also exist on the old side."""
     return [party for vertex, party in sides.new.parties.workloads.items() if vertex in sides.old.parties.workloads]
 
 
 def changed_blocks(sides: NetworkSides) -> list[Block]:
-    """All that the change opens, then all that it closes; hosts outside are any, or those of an edited ipBlock."""
+    """List all connections that the change opens, then all that it closes.
+
+    External hosts are represented by one host for any address, plus one per added or removed ipBlock range.
+    """
     workloads = common_workloads(sides)
     hosts = [OUTSIDE, *map(party_outside, sorted(_cidrs(sides.old) ^ _cidrs(sides.new)))]
     parties = [*workloads, *hosts]
-    own = [*(sides.old.parties.workloads[one.vertex] for one in workloads), *hosts]
-    old, new = sides.old.connections.matrix(own, own), sides.new.connections.matrix(parties, parties)
+    old_parties = [*(sides.old.parties.workloads[workload.vertex] for workload in workloads), *hosts]
+    old, new = sides.old.connections.matrix(old_parties, old_parties), sides.new.connections.matrix(parties, parties)
     both = old.codes.astype(np.int64) * len(new.ports) + new.codes
     distinct = np.unique(both)
-    places, first_host = np.searchsorted(distinct, both), len(workloads)
+    pair_codes, first_host = np.searchsorted(distinct, both), len(workloads)
     pairs = [(old.ports[code // len(new.ports)], new.ports[code % len(new.ports)]) for code in distinct.tolist()]
     blocks = []
     for opens in (True, False):
         numbers: dict[tuple[PortSet, bool], int] = {}
-        gains = (_gain(*(pair if opens else pair[::-1])) for pair in pairs)
-        codes = np.array([numbers.setdefault(one, len(numbers)) if one[0] else -1 for one in gains], np.int32)[places]
+        differences = (_gain(*(pair if opens else pair[::-1])) for pair in pairs)
+        codes = np.array(
+            [numbers.setdefault(opened, len(numbers)) if opened[0] else -1 for opened in differences], np.int32
+        )[pair_codes]
         codes[first_host:, first_host:] = -1
-        for lines in (codes[first_host:], codes.T[first_host:]):  # what holds for any host is not said of each range
+        for lines in (codes[first_host:], codes.T[first_host:]):  # do not repeat for each range what holds for any host
             lines[1:][lines[1:] == lines[0]] = -1
         changes = list(numbers)
         for rows, columns, code in alike_pairs(codes):
@@ -64,24 +72,30 @@ def changed_blocks(sides: NetworkSides) -> list[Block]:
 
 
 def _gain(before: OpenPorts, after: OpenPorts) -> tuple[PortSet, bool]:
-    """The ports that are more open *after*, and whether all of them were closed and are open for certain."""
+    """Return the ports that are more open *after* than *before*, and whether all go from denied to surely allowed."""
     ports = (after.possible - before.possible) | (after.certain - before.certain)
     return ports, ports - (after.certain - before.possible) == NO_PORTS
 
 
 def _cidrs(side: NetworkSide) -> set[str]:
-    rules = (rule for one in side.policies.in_force for name in (INGRESS, EGRESS) for rule in one.rules(name) or ())
+    """Return the CIDRs in the ipBlocks of the enforced policies, except those for all addresses."""
+    rules = (
+        rule
+        for policy in side.policies.in_force
+        for direction in (INGRESS, EGRESS)
+        for rule in policy.rules(direction) or ()
+    )
     blocks = (block for rule in rules if rule.peers for block in rule.peers.blocks)
     return {cidr for block in blocks for cidr in (block.cidr, *block.excepted) if not cidr.endswith("/0")}
 
 
 def ports_text(ports: PortSet) -> str:
-    """Such as ``TCP 80``, ``all ports`` or ``all but TCP 80``, whichever is shorter."""
+    """Format *ports* in the shortest way, such as ``TCP 80``, ``all ports`` or ``all but TCP 80``."""
     return "all ports" if ports == ALL_PORTS else min(str(ports), f"all but {ALL_PORTS - ports}", key=len)
 
 
 def changes_table(sides: NetworkSides, blocks: Sequence[Block]) -> Table:
-    """*blocks* as a table."""
+    """Build the table ``connection_changes``."""
     names = ShortNames(list(sides.new.parties.workloads.values()))
 
     def rows(blocks: Iterable[Block]) -> Iterator[dict[str, object]]:

@@ -1,4 +1,4 @@
-"""The table of the connections that a change opens and closes."""
+"""The schema of the table ``connection_changes``, kept apart from the network rules, which are slow to import."""
 
 from collections.abc import Iterable
 
@@ -24,10 +24,10 @@ CONNECTION_CHANGES = TableSchema(
 
 
 def changes_in(table: Table, namespaces: Iterable[str]) -> Table:
-    """The rows of *table* with a source or a target in one of *namespaces*."""
-    own = {"*", *namespaces}
+    """Return the rows of *table* that have a source or target in one of *namespaces*."""
+    wanted = {"*", *namespaces}
     return table.schema.table(
         row
         for row in table.typed_rows()
-        if any(name.partition("/")[0] in own for name in row["from"].items + row["to"].items)
+        if any(name.partition("/")[0] in wanted for name in row["from"].items + row["to"].items)
     )

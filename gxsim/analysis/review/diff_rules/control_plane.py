@@ -1,4 +1,4 @@
-"""Findings about the control plane: that the loss of one node or zone stops it after a change, and did not before."""
+"""Report a change after which one node or zone failure newly takes down the control plane."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -19,22 +19,22 @@ STOPPED = "until repaired"
 
 
 def leader_of(side: Side) -> str:
-    """The node whose controllers and scheduler lead; empty where the control plane runs on none of the nodes."""
+    """Return the node whose controller manager and scheduler lead; empty if the control plane is external."""
     control_plane = side.placed.case.model.control_plane
-    servers = [
+    control_plane_nodes = [
         side.state.nodes[node].name for node in control_plane_roles(side.state, side.placed.case.model).api_servers
     ]
-    return with_leader(control_plane, servers).leader or next(iter(servers), "")
+    return with_leader(control_plane, control_plane_nodes).leader or next(iter(control_plane_nodes), "")
 
 
 def servers_of(side: Side) -> list[str]:
-    """The nodes with an API server or a member of its etcd."""
+    """List the names of the nodes that run kube-apiserver or etcd."""
     roles = control_plane_roles(side.state, side.placed.case.model)
     return [side.state.nodes[node].name for node in dict.fromkeys((*roles.api_servers, *roles.etcd))]
 
 
 def control_plane_findings(change: Change) -> Iterator[Finding]:
-    """An error where no node runs the control plane any more, or one loss stops it."""
+    """Report an error if the change removes the control plane, or makes one node or zone critical to it."""
     if not change.has_other_model and all(kind != "Node" for kind, *_ in change.edits):
         return
     before, after = servers_of(change.old), servers_of(change.new)
@@ -53,24 +53,29 @@ def control_plane_findings(change: Change) -> Iterator[Finding]:
         if kind in old:
             return
         if kind in new:
-            area, why = new[kind]
-            message = f"losing {label_with_leader(area, leader_of(change.new))} now takes it down {STOPPED} ({why})"
-            yield _finding(kind, cause, message, f"losing {area.label} takes down the control plane")
+            domain, why = new[kind]
+            message = f"losing {label_with_leader(domain, leader_of(change.new))} now takes it down {STOPPED} ({why})"
+            yield _finding(kind, cause, message, f"losing {domain.label} takes down the control plane")
             return
 
 
 def _stopping(side: Side) -> dict[str, tuple[FailureKey, str]]:
-    """For nodes and for zones the first whose loss stops the control plane, the leader's before others, and why."""
-    servers, areas = {*servers_of(side)}, failures_by_key(side.state)
-    if not servers:
+    """Find the first node and the first zone whose failure takes down the control plane, each with the reason.
+
+    The result is keyed by failure kind. The leader's node and zone are tried first.
+    """
+    control_plane_nodes, domains = {*servers_of(side)}, failures_by_key(side.state)
+    if not control_plane_nodes:
         return {}
-    losses, leader = ControlPlaneLosses(side.state, side.placed.case.model), leader_of(side)
-    stopping = dict[str, tuple[FailureKey, str]]()
-    for area in sorted(areas, key=lambda area: side.state.node_index.get(leader) not in areas[area].nodes):
-        lost = tuple(node for node in areas[area].nodes if side.state.nodes[node].name in servers)
-        if lost and area.kind not in stopping and (why := losses.root_cause(lost)):
-            stopping[area.kind] = area, why
-    return stopping
+    failures, leader = ControlPlaneLosses(side.state, side.placed.case.model), leader_of(side)
+    critical = dict[str, tuple[FailureKey, str]]()
+    for domain in sorted(domains, key=lambda domain: side.state.node_index.get(leader) not in domains[domain].nodes):
+        failed_nodes = tuple(
+            node for node in domains[domain].nodes if side.state.nodes[node].name in control_plane_nodes
+        )
+        if failed_nodes and domain.kind not in critical and (why := failures.root_cause(failed_nodes)):
+            critical[domain.kind] = domain, why
+    return critical
 
 
 def _finding(kind: str, cause: Key | None, message: str, summary: str) -> Finding:

@@ -1,4 +1,4 @@
-"""Findings about money, where nodes have prices: what the nodes cost, and what the requested part of them does."""
+"""Report a rise in the cost of the nodes, or of their requested share, where node prices are known."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -10,11 +10,14 @@ from gxsim.loader.nodes.prices import PRICE, Price, checked_price, money, per_mo
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.util.units import listed
 
-LEAST_PER_MONTH = 0.005  # less is shown as 0.00
+LEAST_PER_MONTH = 0.005  # smaller amounts would print as 0.00
 
 
 def cost_findings(change: Change) -> tuple[list[Finding], list[Note]]:
-    """That the nodes cost more, or else that more of their price is requested; and which prices that rests on."""
+    """Return the warning on higher cost, if any, and notes on the prices behind it.
+
+    If the nodes or their prices change, node cost is compared. Otherwise the cost of requests is.
+    """
     if change.is_restart:
         return [], []
     old, new = (_prices(side) for side in (change.restarted, change.new))
@@ -24,7 +27,7 @@ def cost_findings(change: Change) -> tuple[list[Finding], list[Note]]:
         findings = [*_dearer_nodes(old, new, added=dict(added.keys()), removed=dict(removed.keys()))]
     else:
         used, findings = [*new.values()], [*_dearer_requests(change, new.values())]
-    return findings, [*_notes(used, is_named=bool(findings))]
+    return findings, [*_notes(used, is_reported=bool(findings))]
 
 
 def _prices(side: Side) -> dict[str, Price | None]:
@@ -39,47 +42,48 @@ Prices = dict[str, Price | None]
 
 
 def _dearer_nodes(old: Prices, new: Prices, *, added: Prices, removed: Prices) -> Iterator[Finding]:
+    """Warn if the *added* nodes cost more per month than the *removed* ones, provided all their prices are known."""
     if per_month([*added.values(), *removed.values()]) is None:
         return
-    more = (per_month(added.values()) or 0.0) - (per_month(removed.values()) or 0.0)
-    if more >= LEAST_PER_MONTH:
+    increase = (per_month(added.values()) or 0.0) - (per_month(removed.values()) or 0.0)
+    if increase >= LEAST_PER_MONTH:
         before, after = (_money(per_month(side.values()), added.values()) for side in (old, new))
-        text = f"node cost rises by {_money(more, added.values())} a month"
+        text = f"node cost rises by {_money(increase, added.values())} a month"
         total = "" if "unknown" in (before, after) else f" ({before} → {after})"
         yield _finding(text, total, (before, after), cause=("Node", "", min(added)))
 
 
 def _dearer_requests(change: Change, prices: Iterable[Price | None]) -> Iterator[Finding]:
-    """The price of all nodes, times the mean of the shares of CPU and memory that are requested."""
+    """Warn if requests cost more: the price of all nodes times the mean requested share of CPU and memory."""
     prices = [*prices]
     if not (total := per_month(prices)):
         return
-    offered = change.new.state.allocatable[:, [CPU, MEMORY]].sum(axis=0).clip(1)
+    allocatable = change.new.state.allocatable[:, [CPU, MEMORY]].sum(axis=0).clip(1)
     old, new = (
-        total * float((side.requested[[CPU, MEMORY]] / offered).mean()) for side in (change.restarted, change.new)
+        total * float((side.requested[[CPU, MEMORY]] / allocatable).mean()) for side in (change.restarted, change.new)
     )
     if new - old >= LEAST_PER_MONTH:
         text = f"the cost of requests rises by {_money(new - old, prices)} a month"
         yield _finding(text, f" (all nodes cost {_money(total, prices)})", (_money(old, prices), _money(new, prices)))
 
 
-def _finding(summary: str, more: str, states: tuple[str, str], cause: Key | None = None) -> Finding:
+def _finding(summary: str, detail: str, states: tuple[str, str], cause: Key | None = None) -> Finding:
     return Finding(
         object=CLUSTER,
         rule="cost",
         severity=WARNING,
         before=states[0],
         after=states[1],
-        message=summary + more,
+        message=summary + detail,
         summary=summary,
         cause=cause,
     )
 
 
-def _notes(prices: list[Price | None], *, is_named: bool) -> Iterator[Note]:
-    """That list prices stand in for what is paid, or that only some prices are known."""
+def _notes(prices: list[Price | None], *, is_reported: bool) -> Iterator[Note]:
+    """Note that a reported cost uses list prices, or that costs are not compared because some prices are unknown."""
     dates = sorted({price.listed for price in prices if price and price.listed})
-    if is_named and dates:
+    if is_reported and dates:
         reason = f"on-demand list prices of {listed(dates)}; override with {PRICE}"
         yield Note(category=ASSUMED, subject="cost", reason=reason, first=True)
     elif any(prices) and per_month(prices) is None:

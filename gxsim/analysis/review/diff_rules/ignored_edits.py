@@ -1,4 +1,4 @@
-"""The parts of a change that do not count: definitions that another one overrides, objects and files left out."""
+"""Report edits that have no effect: unknown fields and apiVersions, overridden definitions and skipped files."""
 
 import re
 from collections import defaultdict
@@ -7,7 +7,9 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+from gxsim.analysis.review.base.change import Change
 from gxsim.analysis.review.base.edits import differing_path
+from gxsim.analysis.review.check_rules.manifest_rules import api_version_findings, unknown_field_finding, unknown_fields
 from gxsim.analysis.review.findings import WARNING, Finding, Key, name_of
 from gxsim.analysis.review.source.sides import Sides
 from gxsim.loader.case import Case
@@ -17,15 +19,35 @@ from gxsim.loader.render.placeholders import ABOUT_STAND_INS
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT, Note, NoteCode
 
 
+def schema_findings(change: Change) -> Iterator[Finding]:
+    """Report removed apiVersions and unknown fields that the change introduces."""
+    for key, (old, new) in change.edits.items():
+        if new and not new.is_live and key not in change.refused and key[0] != "Node":
+            if not old or old.value["apiVersion"] != new.value["apiVersion"]:
+                version, before = new.value["apiVersion"], old.value["apiVersion"] if old else ""
+                in_use = (other.value.get("apiVersion") for other in change.sides.old.objects if other.kind == key[0])
+                yield from api_version_findings(
+                    change.new.placed, key, version, before=before, is_in_use=version in in_use
+                )
+            known = unknown_fields(old) if old else {}
+            yield from (
+                unknown_field_finding(key, field) for name, field in unknown_fields(new).items() if name not in known
+            )
+
+
 def duplicate_findings(sides: Sides) -> Iterator[Finding]:
-    """A warning for each new or edited definition of an object that a later, different one overrides."""
+    """Warn of each new or edited definition that a later, different definition of the same object overrides."""
     subjects = {note.subject for note in sides.new.notes if note.code is NoteCode.DUPLICATE}
     if not subjects:
         return
     old, new = (_definitions(case) for case in (sides.old, sides.new))
     for key, (*overridden, last) in new.items():
-        known = [last.value, *(one.value for one in old.get(key, ()))]
-        for document in (one for one in overridden if one.value not in known and subject_of(one) in subjects):
+        known = [last.value, *(definition.value for definition in old.get(key, ()))]
+        for document in (
+            definition
+            for definition in overridden
+            if definition.value not in known and subject_of(definition) in subjects
+        ):
             file, line = sides.locate(document, differing_path(last.value, document.value))
             other = ":".join(map(str, filter(None, sides.locate(last, ()))))
             yield Finding(
@@ -51,14 +73,14 @@ def _definitions(case: Case) -> dict[Key, list[Document]]:
 
 
 def notes_on_ignored(old: Iterable[Note], new: Sequence[Note]) -> list[Note]:
-    """The notes of the *new* side on what does not count, unless the *old* side has them; every answer says them."""
+    """Return the *new* notes on skipped or ineffective input that the *old* side lacks, marked to be shown first."""
     known = {_meaning(note) for note in old if note.category in (LEFT_OUT, NO_EFFECT)}
     added = (note for note in new if note.category in (LEFT_OUT, NO_EFFECT) and _meaning(note) not in known)
     return [replace(note, about=ABOUT_STAND_INS, first=True) for note in added]
 
 
 def _meaning(note: Note) -> tuple[str, tuple[bytes, ...]]:
-    """What *note* says without folders and lines, which differ between sides; with the content of skipped files."""
+    """Return a key for comparing *note* between sides: its text without folders and lines, and skipped content."""
     text = f"{note.subject}: {note.reason}"
     for file in note.files:
         text = re.sub(rf"{re.escape(file)}(:\d+)?", Path(file).name.replace("\\", "/"), text)

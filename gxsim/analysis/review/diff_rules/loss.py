@@ -1,4 +1,7 @@
-"""Findings of what the loss of one node or zone stops after a change, and did not before, or for less long."""
+"""Simulate node and zone failures on both sides of a change, and report outages that are new or longer.
+
+Only failures that the change may have made worse are simulated, riskiest first, within a budget.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
@@ -26,9 +29,10 @@ from gxsim.simulation.results.health import outage_table
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import human_duration
 
-SMALL_PODS = 300  # up to so many, every zone and the leader are lost, and each loss on both sides; chosen
+# Up to this many pods, every zone and the control-plane leader are failed, on both sides. The limit is assumed.
+SMALL_PODS = 300
 BUDGET = Budget(pod_runs=20_000, minimum=4)  # for the new side
-# The same pod is back later on a node whose lease is renewed at other times, or that leads the control plane.
+# Downtime can differ by this much between nodes alone: leases renew at other times, and a leader must fail over.
 OTHER_NODE_S = 90.0
 BY_CHANCE = "No rule keeps the scheduler from placing its pods there"
 CUT_OFF = "replacement pods cannot reach their dependencies"
@@ -43,9 +47,10 @@ class Subject(NamedTuple):
 
 
 class Stop(NamedTuple):
-    """The loss of *area* stops a subject for so long, inf for good; *workloads* have its pods.
+    """An outage that the failure of a node or zone causes. Its duration is inf if it is permanent.
 
-    One that fails for what it needs says *why*, and *needed* are the workloads that are down then.
+    *workloads* own the pods of the object that is down. If it is down because of a dependency, *why* explains that, and
+    *needed* are the workloads that are down at the time.
     """
 
     area: FailureKey
@@ -57,9 +62,10 @@ class Stop(NamedTuple):
 
 
 class Losses(Spread):
-    """What the losses of one *side* stop, played when they are asked for; the ``worst`` of each kind for each subject.
+    """Simulates node and zone failures on one *side* on demand, and caches the outages.
 
-    A side that *is_as_given* gets the form of the other, which has come of a rollout.
+    ``worst`` has the longest outage so far for each subject and failure kind. A side that *is_as_given* comes straight
+    from the input, and is first converted to a running cluster so that it is comparable with the result of a rollout.
     """
 
     def __init__(self, side: Side, *, is_as_given: bool = False):
@@ -70,7 +76,7 @@ class Losses(Spread):
 
     @classmethod
     def of(cls, change: Change) -> "tuple[Losses, Losses]":
-        """Those before and after *change*."""
+        """Return the simulators for the baseline and for the changed cluster."""
         is_as_given = change.restarted is change.old and not change.rollout.is_given
         return cls(change.restarted, is_as_given=is_as_given), cls(change.new)
 
@@ -87,30 +93,30 @@ class Losses(Spread):
     def _failures(self) -> dict[FailureKey, Failure]:
         return failures_by_key(self.start.state)
 
-    def play(self, area: FailureKey) -> dict[Subject, Stop]:
-        """What the loss of *area* for good stops; nothing where this side has no such area."""
-        if area in self.areas and area not in self.played:
-            self.played[area] = self._stops(area)
-            for subject, stop in self.played[area].items():
-                if (known := self.worst.get((subject, area.kind))) is None or stop.lasts_s > known.lasts_s:
-                    self.worst[subject, area.kind] = stop
-        return self.played.get(area, {})
+    def play(self, domain: FailureKey) -> dict[Subject, Stop]:
+        """Return the outages that a permanent failure of *domain* causes; empty if this side has no such domain."""
+        if domain in self.areas and domain not in self.played:
+            self.played[domain] = self._stops(domain)
+            for subject, outage in self.played[domain].items():
+                if (known := self.worst.get((subject, domain.kind))) is None or outage.lasts_s > known.lasts_s:
+                    self.worst[subject, domain.kind] = outage
+        return self.played.get(domain, {})
 
-    def _stops(self, area: FailureKey) -> dict[Subject, Stop]:
-        health = self.sweep.simulate(self._failures[area])
+    def _stops(self, domain: FailureKey) -> dict[Subject, Stop]:
+        health = self.sweep.simulate(self._failures[domain])
         outages = self.sweep.find_outages(health)
         stops_control_plane = any(outage.kind == OutageKind.CONTROL_PLANE and outage.is_permanent for outage in outages)
         workloads = {outage.vertex: _workloads_of(health, outage.vertex) for outage in outages}
         down = tuple(dict.fromkeys(key for outage in outages if outage.is_direct for key in workloads[outage.vertex]))
-        stops = {}
+        results = {}
         for outage in _worth_reporting(health, outages):
-            stop = Stop(area, outage.downtime_s, workloads[outage.vertex], stops_control_plane=stops_control_plane)
+            result = Stop(domain, outage.downtime_s, workloads[outage.vertex], stops_control_plane=stops_control_plane)
             if outage.is_direct and _is_cut_off(health, outage):
-                stop = stop._replace(why=CUT_OFF)
+                result = result._replace(why=CUT_OFF)
             elif not outage.is_direct or _outlasts(outage, health, [outage.vertex]):
-                stop = stop._replace(why=outage_table(health, [outage], BEGIN_S).columns["why"][0], needed=down)
-            stops[Subject(outage.kind, outage.name)] = stop
-        return stops
+                result = result._replace(why=outage_table(health, [outage], BEGIN_S).columns["why"][0], needed=down)
+            results[Subject(outage.kind, outage.name)] = result
+        return results
 
 
 def _workloads_of(health: Health, vertex: Vertex) -> tuple[Key, ...]:
@@ -120,7 +126,7 @@ def _workloads_of(health: Health, vertex: Vertex) -> tuple[Key, ...]:
 
 
 def _worth_reporting(health: Health, outages: Sequence[Outage]) -> Iterator[Outage]:
-    """Leave out etcd, which has its own rule, and outages that another one implies."""
+    """Filter *outages*, leaving out etcd, which has its own rule, and outages that another one implies."""
     etcd = {group_vertex(group.name) for group in health.model.consensus_groups if group.control_plane}
     pods = {outage: set(health.own.pods(outage.vertex)) for outage in outages}
     quorums = [outage for outage in outages if outage.kind == OutageKind.QUORUM and outage.vertex not in etcd]
@@ -151,38 +157,38 @@ def _outlasts(outage: Outage, health: Health, vertices: Iterable[Vertex]) -> boo
 
 def loss_findings(
     change: Change,
-    losses: tuple[Losses, Losses],
+    simulations: tuple[Losses, Losses],
     *,
     findings: Sequence[Finding],
     moved: Collection[Key],
     crowded: Collection[str],
 ) -> tuple[list[Finding], list[Note]]:
-    """The findings, and a note if not all losses that may matter were played.
+    """Return the findings on new or longer outages, and a note if the budget left some failures out.
 
-    *findings* are those of the rules about workloads and connections, *moved* the workloads with pods that come, go
-    or move, *crowded* the nodes whose loss leaves more pods Pending than before.
+    *findings* are those of the workload and network rules so far. *moved* are the workloads whose pods are added,
+    removed or moved. *crowded* are the nodes whose failure leaves more pods Pending than before.
     """
     if change.is_restart or not (change.edits or change.has_other_model or moved):
         return [], []
-    comparison = Comparison(change, losses, findings=findings, moved=moved, crowded=crowded)
-    areas, most = comparison.areas(), comparison.most
+    comparison = Comparison(change, simulations, findings=findings, moved=moved, crowded=crowded)
+    domains, limit = comparison.areas(), comparison.most
     with step(SIMULATE, "failures") as progress:
-        for done, area in enumerate(areas[:most]):
-            progress.advance(done, len(areas[:most]))
-            comparison.new.play(area)
+        for done, domain in enumerate(domains[:limit]):
+            progress.advance(done, len(domains[:limit]))
+            comparison.new.play(domain)
         worse = [*control_plane_findings(change), *comparison.findings()]
-    cut = f"only the {most} riskiest of {len(areas)} are compared"
-    note = Note(category=ASSUMED, subject="node and zone failures", reason=cut, first=True)
-    return worse, [note] if areas[most:] else []
+    reason = f"only the {limit} riskiest of {len(domains)} are compared"
+    note = Note(category=ASSUMED, subject="node and zone failures", reason=reason, first=True)
+    return worse, [note] if domains[limit:] else []
 
 
 class Comparison:
-    """The losses of both sides of a *change*; the arguments are those of ``loss_findings``."""
+    """Compares the failures on both sides of a change. The arguments are those of ``failure_findings``."""
 
     def __init__(
         self,
         change: Change,
-        losses: tuple[Losses, Losses],
+        simulations: tuple[Losses, Losses],
         *,
         findings: Sequence[Finding],
         moved: Collection[Key],
@@ -190,11 +196,13 @@ class Comparison:
     ):
         self.change, self.crowded, pods = change, crowded, int(change.new.state.pod_active.sum())
         self.is_small, self.most = pods <= SMALL_PODS, BUDGET.limit(change.new.state)
-        self.old, self.new = losses
+        self.old, self.new = simulations
         self.olds = [self.old] if self.old.side is change.old else [self.old, Losses(change.old, is_as_given=True)]
-        self.weakened = {key for one in findings if one.rule != "requests" for key in one.workloads}
-        self.cut_elsewhere = {key for one in findings if one.rule == CUT for key in one.workloads}
-        edited = {key for one in findings for key in one.workloads} | {key for key in moved if key in change.edits}
+        self.weakened = {key for finding in findings if finding.rule != "requests" for key in finding.workloads}
+        self.cut_elsewhere = {key for finding in findings if finding.rule == CUT for key in finding.workloads}
+        edited = {key for finding in findings for key in finding.workloads} | {
+            key for key in moved if key in change.edits
+        }
         edited |= {key for key in change.replaced if not change.is_only_restarted(key)}
         self.related = related_workloads(change, self.old, self.new, edited)
         self.concerned = self.related | {*moved}
@@ -203,147 +211,154 @@ class Comparison:
         self.stranded = newly_stranded(change.restarted, change.new, crowded)
 
     def areas(self) -> list[FailureKey]:
-        """The areas of the new side whose loss may be worse than before, the most likely first."""
+        """List the new side's nodes and zones whose failure may be worse than before, most likely first."""
         ranks = dict[FailureKey, tuple[float, ...]]()
 
-        def rank(area: FailureKey, *figures: float) -> None:
-            ranks[area] = max(ranks.get(area, figures), figures)
+        def rank(domain: FailureKey, *scores: float) -> None:
+            ranks[domain] = max(ranks.get(domain, scores), scores)
 
         for key in (key for key in self.concerned if key[0] != "DaemonSet"):
             before = self.old.shares_of(key)
-            for area, share in self.new.shares_of(key).items():
-                is_larger = all(share > old for other, old in before.items() if other.kind in (NODE, area.kind))
+            for domain, share in self.new.shares_of(key).items():
+                is_larger = all(share > old for other, old in before.items() if other.kind in (NODE, domain.kind))
                 if is_larger or key in self.related or self.is_small:
-                    rank(area, is_larger, key in self.related, share)
-        for key in self.cut_elsewhere:  # its pods may find an admitted node in their zone, and none beyond
-            for area in self.new.zone_around(key):
-                rank(area, False, True, 1.0)
+                    rank(domain, is_larger, key in self.related, share)
+        for key in self.cut_elsewhere:  # the policy may allow other nodes in its zone, and none outside it
+            for domain in self.new.zone_around(key):
+                rank(domain, False, True, 1.0)
         for name in self.stranded:
             rank(FailureKey(NODE, name), True, False, 1.0)
         if self.has_other_servers:
             rank(FailureKey(NODE, self.new.leader), True, True, 1.0)
-        is_everywhere = self.has_other_nodes or self.change.has_other_model
-        if self.is_small and (self.concerned or self.crowded or is_everywhere):
-            for area in self.new.areas:
-                if is_everywhere or area.kind == ZONE or area.name in (*self.crowded, self.new.leader):
-                    rank(area, False, False, 0.0)
-        has_zones = sum(area.kind == ZONE for area in {*self.old.areas, *self.new.areas}) > 1
-        areas = sorted(area for area in ranks if area in self.new.areas and (has_zones or area.kind == NODE))
-        return sorted(areas, key=ranks.__getitem__, reverse=True)
+        affects_all = self.has_other_nodes or self.change.has_other_model
+        if self.is_small and (self.concerned or self.crowded or affects_all):
+            for domain in self.new.areas:
+                if affects_all or domain.kind == ZONE or domain.name in (*self.crowded, self.new.leader):
+                    rank(domain, False, False, 0.0)
+        has_zones = sum(domain.kind == ZONE for domain in {*self.old.areas, *self.new.areas}) > 1
+        domains = sorted(domain for domain in ranks if domain in self.new.areas and (has_zones or domain.kind == NODE))
+        return sorted(domains, key=ranks.__getitem__, reverse=True)
 
     def findings(self) -> Iterator[Finding]:
-        """For each subject the longest stop of those played that is worse than before; by a node, else by a zone."""
-        stops = [(subject, stop) for played in self.new.played.values() for subject, stop in played.items()]
-        seen, named = set[tuple[Subject, str, bool]](), set[Subject]()
-        for subject, stop in sorted(stops, key=lambda item: (item[1].area.kind, -item[1].lasts_s)):
-            kind = subject, stop.area.kind, stop.why == CUT_OFF
-            if subject in named or kind in seen or not self._may_differ(stop):
+        """Report the longest worsened outage of each subject, preferring a node failure to a zone failure."""
+        candidates = [(subject, outage) for outages in self.new.played.values() for subject, outage in outages.items()]
+        seen, reported = set[tuple[Subject, str, bool]](), set[Subject]()
+        for subject, outage in sorted(candidates, key=lambda entry: (entry[1].area.kind, -entry[1].lasts_s)):
+            kind = subject, outage.area.kind, outage.why == CUT_OFF
+            if subject in reported or kind in seen or not self._may_differ(outage):
                 continue
-            if self._was_down(subject, stop):
+            if self._was_down(subject, outage):
                 continue
             seen.add(kind)
-            before = self._worst_before(subject, stop)
-            if self._is_longer(stop, before):
-                named.add(subject)
-                yield self._finding(subject, stop, before)
+            before = self._worst_before(subject, outage)
+            if self._is_longer(outage, before):
+                reported.add(subject)
+                yield self._finding(subject, outage, before)
 
-    def _may_differ(self, stop: Stop) -> bool:
-        """Whether the change may be the cause of *stop*; each node of a large cluster has single pods of others."""
-        if self.is_small or (self.has_other_servers and stop.area.name == self.new.leader):
-            return True
-        if stop.lasts_s == inf and stop.area.name in self.stranded:
-            return True
-        return not self.concerned.isdisjoint((*stop.workloads, *stop.needed))
+    def _may_differ(self, outage: Stop) -> bool:
+        """Return True if the change could cause this outage.
 
-    def _was_down(self, subject: Subject, stop: Stop) -> bool:
-        """Whether *subject* was there before the change, and did not work even with all nodes."""
+        In a large cluster, every node also runs single replicas that have nothing to do with the change.
+        """
+        if self.is_small or (self.has_other_servers and outage.area.name == self.new.leader):
+            return True
+        if outage.lasts_s == inf and outage.area.name in self.stranded:
+            return True
+        return not self.concerned.isdisjoint((*outage.workloads, *outage.needed))
+
+    def _was_down(self, subject: Subject, outage: Stop) -> bool:
+        """Return True if *subject* existed before the change and was down even without a failure."""
         old = self.change.old
         if subject.kind == OutageKind.SERVICE:
             return subject.name in self._unready_before
-        return all(key in old.workloads and not old.pods[key] for key in stop.workloads) and bool(stop.workloads)
+        return all(key in old.workloads and not old.pods[key] for key in outage.workloads) and bool(outage.workloads)
 
     @cached_property
     def _unready_before(self) -> set[str]:
         return {*unready_services(self.change.old.state)}
 
-    def _is_longer(self, stop: Stop, before: Stop | None) -> bool:
+    def _is_longer(self, outage: Stop, before: Stop | None) -> bool:
+        """Return True if *outage* is new, or exceeds *before* by more than timing noise."""
         if before is None:
             return True
-        is_same = before.area == stop.area and self.old.leader == self.new.leader
-        return stop.lasts_s > before.lasts_s + (CHANCE_S if is_same else OTHER_NODE_S)
+        is_same = before.area == outage.area and self.old.leader == self.new.leader
+        return outage.lasts_s > before.lasts_s + (CHANCE_S if is_same else OTHER_NODE_S)
 
-    def _worst_before(self, subject: Subject, stop: Stop) -> Stop | None:
-        """The longest stop of *subject* without the change, or the first that is as long as *stop*."""
+    def _worst_before(self, subject: Subject, outage: Stop) -> Stop | None:
+        """Return the longest outage of *subject* without the change, or the first one as long as *outage*."""
         worst = None
         for old in self.olds:
-            for area in self._areas_before(old, stop):
-                before = _stop_of(old.play(area), subject, stop.workloads)
-                if before and before.needed and stop.why == CUT_OFF:
-                    continue  # the loss of what it needs is another weakness than that of its own pods
+            for domain in self._areas_before(old, outage):
+                before = _stop_of(old.play(domain), subject, outage.workloads)
+                if before and before.needed and outage.why == CUT_OFF:
+                    continue  # a failed dependency is a different weakness from losing its own pods
                 if before and (worst is None or before.lasts_s > worst.lasts_s):
                     worst = before
-                if not self._is_longer(stop, worst):
+                if not self._is_longer(outage, worst):
                     return worst
         return worst
 
-    def _areas_before(self, old: Losses, stop: Stop) -> Iterable[FailureKey]:
-        """The areas whose loss may have done on the side *old* what *stop* says."""
-        is_own = not (stop.why or self.related.isdisjoint(stop.workloads))
-        workloads = (*stop.workloads, *(key for key in stop.needed if key in self.concerned))
-        areas = [stop.area] if self.is_small or not is_own else []
-        areas += [area for key in workloads for area in old.shares_of(key)]
+    def _areas_before(self, old: Losses, outage: Stop) -> Iterable[FailureKey]:
+        """List the nodes and zones whose failure may have caused the same outage on the *old* side."""
+        is_direct = not (outage.why or self.related.isdisjoint(outage.workloads))
+        workloads = (*outage.workloads, *(key for key in outage.needed if key in self.concerned))
+        domains = [outage.area] if self.is_small or not is_direct else []
+        domains += [domain for key in workloads for domain in old.shares_of(key)]
         if self.is_small and old is self.old:
-            areas += [*self.new.played, *(area for area in old.areas if area not in self.new.areas)]
-        return [area for area in dict.fromkeys(areas) if area.kind in (NODE, stop.area.kind)][: 2 * self.most]
+            domains += [*self.new.played, *(domain for domain in old.areas if domain not in self.new.areas)]
+        return [domain for domain in dict.fromkeys(domains) if domain.kind in (NODE, outage.area.kind)][: 2 * self.most]
 
-    def _is_by_chance(self, stop: Stop, before: Stop | None) -> bool:
-        """Whether *stop* only comes of where the scheduler's scores put pods that follow the same rules as before.
+    def _is_by_chance(self, outage: Stop, before: Stop | None) -> bool:
+        """Return True if the outage is due only to scheduler scoring of pods whose placement rules did not change.
 
-        They are together, or on a server that the control plane needs, and not for want of room.
+        The pods then share a node, or run on a node that the control plane needs, although capacity is available
+        elsewhere.
         """
-        workloads = [key for key in stop.needed or stop.workloads if key in self.concerned]
+        workloads = [key for key in outage.needed or outage.workloads if key in self.concerned]
         if self.has_other_nodes or self.change.has_other_model or not workloads:
             return False
         if not all(key not in self.weakened and self.change.keeps_rules(key) for key in workloads):
             return False
         is_together = before is None and all(len(self.change.new.pods[key]) > 1 for key in workloads)
-        return stop.stops_control_plane or (is_together and stop.lasts_s < inf)
+        return outage.stops_control_plane or (is_together and outage.lasts_s < inf)
 
-    def _finding(self, subject: Subject, stop: Stop, before: Stop | None) -> Finding:
+    def _finding(self, subject: Subject, outage: Stop, before: Stop | None) -> Finding:
         change = self.change
-        is_new = bool(stop.workloads) and not any(change.restarted.pods.get(key) for key in stop.workloads)
+        is_new = bool(outage.workloads) and not any(change.restarted.pods.get(key) for key in outage.workloads)
         is_new = is_new and not (subject.kind == OutageKind.SERVICE and _has_service(change.old, subject.name))
-        is_by_chance = not is_new and self._is_by_chance(stop, before)
-        after, was = _lasting(stop.lasts_s), _lasting(before.lasts_s) if before else "none"
-        cause = stop.why or LACKS.get(subject.kind, "no ready pod")
-        duration = after if stop.lasts_s == inf else f"for {after}"
+        is_due_to_scoring = not is_new and self._is_by_chance(outage, before)
+        after, was = _lasting(outage.lasts_s), _lasting(before.lasts_s) if before else "none"
+        cause = outage.why or LACKS.get(subject.kind, "no ready pod")
+        duration = after if outage.lasts_s == inf else f"for {after}"
         before_s = before.lasts_s if before else 0.0
-        lost = label_with_leader(stop.area, self.new.leader)
-        message = f"losing {lost} takes it down {duration} ({'new' if is_new else f'was {was}'}): {cause}"
+        failure = label_with_leader(outage.area, self.new.leader)
+        message = f"losing {failure} takes it down {duration} ({'new' if is_new else f'was {was}'}): {cause}"
         return Finding(
             object=subject.name,
-            rule=f"{stop.area.kind}-loss",
-            severity=WARNING if is_new or is_by_chance else ERROR,
+            rule=f"{outage.area.kind}-loss",
+            severity=WARNING if is_new or is_due_to_scoring else ERROR,
             before="" if is_new else was,
             after=after,
-            message=f"{message}. {BY_CHANCE}" if is_by_chance else message,
-            summary=f"losing {stop.area.label} now takes down {subject.name}{' for longer' if before else ''}",
-            fix=f"Keep the dependencies of {subject.name} available without {stop.area.label}"
-            if stop.why
-            else f"Spread {subject.name} across {stop.area.kind}s, with spare capacity to reschedule it",
-            failed_node=stop.area.name if stop.area.kind == NODE else "",
-            downtime=Downtime(stop.area.label, None if is_new else before_s, stop.lasts_s),
+            message=f"{message}. {BY_CHANCE}" if is_due_to_scoring else message,
+            summary=f"losing {outage.area.label} now takes down {subject.name}{' for longer' if before else ''}",
+            fix=f"Keep the dependencies of {subject.name} available without {outage.area.label}"
+            if outage.why
+            else f"Spread {subject.name} across {outage.area.kind}s, with spare capacity to reschedule it",
+            failed_node=outage.area.name if outage.area.kind == NODE else "",
+            downtime=Downtime(outage.area.label, None if is_new else before_s, outage.lasts_s),
             cause=key_of(f"Service {subject.name}") if subject.kind == OutageKind.SERVICE else None,
-            workloads=(*stop.workloads, *(key for key in stop.needed if key in self.concerned)),
+            workloads=(*outage.workloads, *(key for key in outage.needed if key in self.concerned)),
         )
 
 
-def _stop_of(stops: Mapping[Subject, Stop], subject: Subject, workloads: Sequence[Key]) -> Stop | None:
-    """The stop of *subject*; that of a workload has the name of its Service for as long as it has one."""
-    if subject in stops or subject.kind in LACKS or not workloads:
-        return stops.get(subject)
-    of_services = (stop for other, stop in stops.items() if other.kind == OutageKind.SERVICE and not stop.why)
-    return next((stop for stop in of_services if set(workloads) <= set(stop.workloads)), None)
+def _stop_of(outages: Mapping[Subject, Stop], subject: Subject, workloads: Sequence[Key]) -> Stop | None:
+    """Look up the outage of *subject*. A workload's outage is recorded under its Service, if it has one."""
+    if subject in outages or subject.kind in LACKS or not workloads:
+        return outages.get(subject)
+    service_outages = (
+        outage for other, outage in outages.items() if other.kind == OutageKind.SERVICE and not outage.why
+    )
+    return next((outage for outage in service_outages if set(workloads) <= set(outage.workloads)), None)
 
 
 def _has_service(side: Side, name: str) -> bool:

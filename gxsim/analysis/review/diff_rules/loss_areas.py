@@ -1,4 +1,4 @@
-"""Which nodes and zones are worth losing to judge a change: those that have all pods of a workload, or its majority."""
+"""Find the nodes and zones worth failing to test a change: those that hold all or half of a workload's pods."""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator
@@ -14,68 +14,86 @@ from gxsim.simulation.dependencies.graph import GROUP, Graph, Vertex
 NODE, ZONE = FailureKind.NODE, FailureKind.ZONE
 
 
-def label_with_leader(area: FailureKey, leader: str) -> str:
-    """Name *area* in a sentence, noting if it is the node that leads the control plane."""
-    return f"{leader} (control-plane leader)" if area == (NODE, leader) else area.label
+def label_with_leader(domain: FailureKey, leader: str) -> str:
+    """Return the name of *domain* for a sentence, noting if it is the node that leads the control plane."""
+    return f"{leader} (control-plane leader)" if domain == (NODE, leader) else domain.label
 
 
 class Spread:
-    """How the workloads of *side* lie in its areas; with *by_halves* each counts as one that needs a majority."""
+    """The distribution of workloads over the nodes and zones of one *side*.
+
+    With *by_halves*, every workload is treated as if it needed a majority of its pods.
+    """
 
     def __init__(self, side: Side, *, by_halves: bool):
         self.side, self.areas, self.by_halves = side, failures_by_key(side.state), by_halves
         self._of_node = defaultdict[int, list[FailureKey]](list)
-        for area, failure in self.areas.items():
+        for domain, failure in self.areas.items():
             for node in failure.nodes:
-                self._of_node[node].append(area)
+                self._of_node[node].append(domain)
 
     @cached_property
     def graph(self) -> Graph:
-        """What needs what."""
+        """The dependency graph."""
         return graph_of(self.side.state, self.side.placed.case.model)
 
     def shares(self, workloads: Iterable[Key]) -> dict[FailureKey, float]:
-        """The largest that each area has of one of *workloads*, by ``shares_of``."""
-        shares = (item for key in workloads if key[0] != "DaemonSet" for item in self.shares_of(key).items())
-        return dict(sorted(shares, key=lambda item: item[1]))
+        """Return the largest share that each domain has of any of *workloads*, in ascending order."""
+        shares = (entry for key in workloads if key[0] != "DaemonSet" for entry in self.shares_of(key).items())
+        return dict(sorted(shares, key=lambda entry: entry[1]))
 
     def shares_of(self, workload: Key) -> dict[FailureKey, float]:
-        """The share of the ready pods of *workload* in each area whose loss may stop it.
+        """Return the share of the workload's ready pods in each domain whose failure may take it down.
 
-        A zone is left out where one node in it has them all.
+        A zone is left out if one of its nodes has all the pods.
         """
         state = self.side.state
         pods = [pod for pod in self.side.pods.get(workload, ()) if state.pod_ready[pod]]
-        counts = Counter(area for node in state.pod_node[pods].tolist() for area in self._of_node[node])
-        if whole := [area for area, count in counts.items() if area.kind == NODE and count == len(pods)]:
+        counts = Counter(domain for node in state.pod_node[pods].tolist() for domain in self._of_node[node])
+        if whole := [domain for domain, count in counts.items() if domain.kind == NODE and count == len(pods)]:
             return {whole[0]: 1.0}
-        halves = {area: count / len(pods) for area, count in counts.items() if 2 * count >= len(pods)}
+        halves = {domain: count / len(pods) for domain, count in counts.items() if 2 * count >= len(pods)}
         if min(halves.values(), default=1.0) == 1.0 or self.by_halves or self._groups(Vertex(*workload)):
             return halves
-        return {area: share for area, share in halves.items() if share == 1.0}
+        return {domain: share for domain, share in halves.items() if share == 1.0}
 
     def zone_around(self, workload: Key) -> list[FailureKey]:
-        """The zone that ``shares_of`` leaves out, as one node in it has all pods of *workload*; else none."""
-        nodes = (area.name for area, share in self.shares_of(workload).items() if area.kind == NODE and share == 1.0)
-        return [area for name in nodes for area in self._of_node[self.side.state.node_index[name]] if area.kind == ZONE]
+        """Return the zone of the node that has all pods of *workload*, which ``critical_shares`` omits; else empty."""
+        nodes = (
+            domain.name for domain, share in self.shares_of(workload).items() if domain.kind == NODE and share == 1.0
+        )
+        return [
+            domain
+            for name in nodes
+            for domain in self._of_node[self.side.state.node_index[name]]
+            if domain.kind == ZONE
+        ]
 
     def _groups(self, workload: Vertex) -> list[Vertex]:
-        return [need.target for need in self.graph.needs(workload) if need.target.kind == GROUP]
+        return [dependency.target for dependency in self.graph.needs(workload) if dependency.target.kind == GROUP]
 
     def fellows(self, workloads: Collection[Key]) -> set[Key]:
-        """The workloads that stand in for *workloads*: in a Service, a consensus group, or a group of needs."""
-        graph, own = self.graph, [Vertex(*key) for key in workloads]
-        found = {member for vertex in own for group in self._groups(vertex) for member in graph.needed_by(group)}
-        above = {*graph.above(own)}
-        for needs in map(graph.needs, above):
-            groups = {need.group for need in needs if need.group and need.target in above}
-            others = (need.target for need in needs if need.group in groups and need.target not in above)
-            found.update(vertex for other in others for vertex in graph.below(other))
-        return {(one.kind, one.namespace, one.name) for one in found if one in graph.workloads}
+        """Return the substitutes of *workloads* in a Service, consensus group or dependency group."""
+        graph, vertices = self.graph, [Vertex(*key) for key in workloads]
+        substitutes = {
+            member for vertex in vertices for group in self._groups(vertex) for member in graph.needed_by(group)
+        }
+        dependants = {*graph.above(vertices)}
+        for dependencies in map(graph.needs, dependants):
+            groups = {
+                dependency.group for dependency in dependencies if dependency.group and dependency.target in dependants
+            }
+            others = (
+                dependency.target
+                for dependency in dependencies
+                if dependency.group in groups and dependency.target not in dependants
+            )
+            substitutes.update(vertex for other in others for vertex in graph.below(other))
+        return {(vertex.kind, vertex.namespace, vertex.name) for vertex in substitutes if vertex in graph.workloads}
 
 
 def related_workloads(change: Change, old: Spread, new: Spread, edited: Collection[Key]) -> set[Key]:
-    """The *edited* workloads, those behind edited Services and other needs, and all that stand in for them."""
+    """Return the *edited* workloads, those behind edited Services or dependencies, and all their substitutes."""
     related = {*edited, *_behind_edited_services(change), *(_needed_anew(old, new) if change.has_other_model else ())}
     gone = related - new.side.workloads.keys()
     return related | (new.fellows(related) if related else set()) | (old.fellows(gone) if gone else set())
@@ -89,12 +107,24 @@ def _behind_edited_services(change: Change) -> Iterator[Key]:
 
 
 def _needed_anew(old: Spread, new: Spread) -> Iterator[Key]:
-    """The workloads whose needs differ between the sides, and those that they need."""
+    """Yield the workloads whose dependencies differ between the sides, and those that they depend on."""
     before, after = (
-        {(need.source, need.target, need.kind, need.group, need.enough, need.is_certain) for need in graph.dependencies}
+        {
+            (
+                dependency.source,
+                dependency.target,
+                dependency.kind,
+                dependency.group,
+                dependency.enough,
+                dependency.is_certain,
+            )
+            for dependency in graph.dependencies
+        }
         for graph in (old.graph, new.graph)
     )
     for source in {source for source, *_ in before ^ after}:
         yield from (
-            (one.kind, one.namespace, one.name) for one in new.graph.below(source) if one in new.graph.workloads
+            (vertex.kind, vertex.namespace, vertex.name)
+            for vertex in new.graph.below(source)
+            if vertex in new.graph.workloads
         )

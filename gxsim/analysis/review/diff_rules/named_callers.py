@@ -1,4 +1,7 @@
-"""The connections that a change closes though a rule named both sides, and the target declares the port."""
+"""Find closed connections that a rule allowed by pod label, on a port that the target declares.
+
+No dependency is known for them, but someone wrote the rule for a reason.
+"""
 
 from collections.abc import Iterator, Sequence
 from functools import cache
@@ -15,27 +18,30 @@ from gxsim.simulation.dependencies.graph import ALL_STATED, Vertex
 
 
 def closed_to_named(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator[Connection]:
-    """Each as it is after the change; none of a caller whose needs are all stated."""
+    """Yield each such connection as it is after the change. Callers with fully declared dependencies are skipped."""
     names, known = _Names(sides.old), sides.new.graph.known
-    for block in (one for one in blocks if not one.opens):
-        sources = {one.vertex: one for one in block.sources if not one.is_outside}
-        sources = {vertex: one for vertex, one in sources.items() if known.get(vertex) != ALL_STATED}
-        targets = {one.vertex: one for one in block.targets if not one.is_outside}
+    for block in (change for change in blocks if not change.opens):
+        sources = {party.vertex: party for party in block.sources if not party.is_outside}
+        sources = {vertex: party for vertex, party in sources.items() if known.get(vertex) != ALL_STATED}
+        targets = {party.vertex: party for party in block.targets if not party.is_outside}
         pairs = {(source, target) for target in targets for source in names.by(target, INGRESS) & sources.keys()}
         pairs |= {(source, target) for source in sources for target in names.by(source, EGRESS) & targets.keys()}
         for source, target in sorted(pair for pair in pairs if pair[0] != pair[1]):
             ports = block.ports & _declared_ports(sides, target)
             before = sides.old.connection(sources[source], targets[target], ports) if ports else None
-            if before and any(one.action == ACCEPT and _selections(one.rule) for one in before.rulings):
+            if before and any(ruling.action == ACCEPT and _selections(ruling.rule) for ruling in before.rulings):
                 after = sides.new.connection(sources[source], targets[target], ports)
-                yield from [after] if after and after.verdict == DENIED else ()
+                if after and after.verdict == DENIED:
+                    yield after
 
 
 def _declared_ports(sides: NetworkSides, workload: Vertex) -> PortSet:
-    """Those of the containers of *workload* after the change."""
+    """Return the container ports of *workload* after the change."""
     templates = sides.new.parties.templates(workload)[:1]
     specs = (template.manifest.get("spec") or {} for template in templates)
-    containers = (one for spec in specs for name in ("containers", "initContainers") for one in spec.get(name) or ())
+    containers = (
+        container for spec in specs for name in ("containers", "initContainers") for container in spec.get(name) or ()
+    )
     ports = (port for container in containers for port in container.get("ports") or () if port.get("containerPort"))
     return PortSet.union(
         PortSet.of(port.get("protocol") or DEFAULT_PROTOCOL, int(port["containerPort"])) for port in ports
@@ -43,27 +49,27 @@ def _declared_ports(sides: NetworkSides, workload: Vertex) -> PortSet:
 
 
 def _selections(rule: PolicyRule | None) -> list[PodSelection]:
-    """The peers of *rule* that ask for labels of pods, and not for whole namespaces."""
-    return [one for one in rule.peers.pods if one.pods.requirements] if rule and rule.peers else []
+    """List the peers of *rule* that select pods by label rather than whole namespaces."""
+    return [peer for peer in rule.peers.pods if peer.pods.requirements] if rule and rule.peers else []
 
 
 class _Names:
-    """The workloads that the rules of one *side* name by the labels of their pods."""
+    """Finds the workloads that the allow rules of one *side* select by pod label."""
 
     def __init__(self, side: NetworkSide):
         self._side, self._matching, self.by = side, cache(self._with_labels), cache(self._named_by)
 
     def _named_by(self, workload: Vertex, direction: str) -> set[Vertex]:
-        """Those in the rules for this *direction* of *workload*, whatever labels their namespaces have."""
+        """Return the peers in the *direction* rules that apply to *workload*, ignoring namespace labels."""
         ends = self._side.parties.workloads[workload].ends
-        policies = (one for end in ends for one in self._side.policies.selecting(end, direction))
-        rules = (rule for one in policies for rule in one.rules(direction) or () if rule.action == ACCEPT)
-        return {vertex for rule in rules for one in _selections(rule) for vertex in self._matching(one)}
+        policies = (policy for end in ends for policy in self._side.policies.selecting(end, direction))
+        rules = (rule for policy in policies for rule in policy.rules(direction) or () if rule.action == ACCEPT)
+        return {vertex for rule in rules for peer in _selections(rule) for vertex in self._matching(peer)}
 
     def _with_labels(self, selection: PodSelection) -> list[Vertex]:
         parties = self._side.parties.workloads.values()
-        own = (one for one in parties if selection.namespace in ("", one.vertex.namespace))
-        return [one.vertex for one in own if _has_labels(one, selection)]
+        in_namespace = (party for party in parties if selection.namespace in ("", party.vertex.namespace))
+        return [party.vertex for party in in_namespace if _has_labels(party, selection)]
 
 
 def _has_labels(party: Party, selection: PodSelection) -> bool:

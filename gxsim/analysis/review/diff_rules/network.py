@@ -1,4 +1,4 @@
-"""Findings on network policies: needed connections that a change cuts, isolation that it ends, and idle policies."""
+"""Report the effects of a change on network policies: denied connections, lost isolation and unmatched policies."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -29,46 +29,49 @@ from gxsim.util.units import counted, listed
 
 OPENED = "isolation"
 MOST_NAMED = 3
-ABOVE_OTHER_SCRAPES = 1e-6  # the weight of the finding that sums them up
+ABOVE_OTHER_SCRAPES = 1e-6  # extra weight that ranks the summary of denied scrapes first
 
 
 def network_findings(change: Change) -> tuple[list[Finding], Table, list[Note]]:
-    """The findings, the table of what *change* opens and closes, and notes on what these rest on."""
+    """Return the findings, the table ``connection_changes``, and notes on the assumptions behind them."""
     sides = NetworkSides(change)
-    is_seen_differently = _as_policies_see(sides.old) != _as_policies_see(sides.new)
-    blocks = changed_blocks(sides) if is_seen_differently else []
+    may_change_connections = _as_policies_see(sides.old) != _as_policies_see(sides.new)
+    blocks = changed_blocks(sides) if may_change_connections else []
     has_other_links = change.has_other_model or any(key[0] in ("ConfigMap", *OPERATOR_KINDS) for key in change.edits)
-    of_links = is_seen_differently or has_other_links
-    cuts, notes = cuts_of(sides, blocks, of_links=of_links) if sides.new.policies else ([], [])
+    check_links = may_change_connections or has_other_links
+    denials, notes = cuts_of(sides, blocks, of_links=check_links) if sides.new.policies else ([], [])
     notes += _unjudged_closings(sides, blocks)
-    findings = [*_of_cuts(sides, cuts), *_idle_policies(sides)]
+    findings = [*_of_cuts(sides, denials), *_idle_policies(sides)]
     findings += _of_openings(sides, [block for block in blocks if block.opens])
     if (
         blocks
         or findings
-        or any(key_of_policy(one) in change.edits for one in sides.new.state.cluster.network_policies)
+        or any(key_of_policy(policy) in change.edits for policy in sides.new.state.cluster.network_policies)
     ):
         notes += sides.new.policies.notes
         if lacks_policies(sides.new.state.cluster, sides.new.parties.workloads.values()):
-            taken = "only those in the manifests are checked; others could allow the denied traffic"
-            notes.append(unknown_without("NetworkPolicy", "NetworkPolicies", taken))
+            assumption = "only those in the manifests are checked; others could allow the denied traffic"
+            notes.append(unknown_without("NetworkPolicy", "NetworkPolicies", assumption))
     return findings, changes_table(sides, blocks), notes
 
 
 def _unjudged_closings(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator[Note]:
-    """That connections close for callers of which it is not known what they call."""
-    sources = dict.fromkeys(one.vertex for block in blocks if not block.opens for one in block.sources)
-    if names := [one.key for one in sources if sides.new.graph.known.get(one) == graph.UNKNOWN]:
+    """Note the callers that lose connections and whose dependencies are unknown."""
+    sources = dict.fromkeys(source.vertex for block in blocks if not block.opens for source in block.sources)
+    if names := [vertex.key for vertex in sources if sides.new.graph.known.get(vertex) == graph.UNKNOWN]:
         how = "declare them in a Model" if sides.new.parties.services else "add the Services to the input"
         reason = f"dependencies of {listed(names, 2)} are unknown; {how}"
         yield Note(category=UNKNOWN, subject="use of closed connections", reason=reason, first=True)
 
 
 def _as_policies_see(side: NetworkSide) -> object:
-    """All that decides which connections are allowed."""
+    """Return everything that decides which connections are allowed, for comparison between sides."""
     cluster = side.state.cluster
     policies = [replace(policy, source="") for policy in side.policies.in_force]
-    services = {(one.key, one.type, one.selector, one.ports, one.external_traffic_policy) for one in cluster.services}
+    services = {
+        (service.key, service.type, service.selector, service.ports, service.external_traffic_policy)
+        for service in cluster.services
+    }
     return policies, cluster.namespaces, side.parties.workloads, services
 
 
@@ -76,66 +79,69 @@ def _located(finding: Finding, cause: Cause) -> Finding:
     return replace(finding, cause=cause.key or finding.cause, file=cause.file, line=cause.line)
 
 
-# ---- cuts -----------------------------------------------------------------------------------------------------------
+# ---- denied connections ----
 
 
-def _of_cuts(sides: NetworkSides, cuts: Sequence[Cut]) -> Iterator[Finding]:
-    """One finding for all targets that one edit takes from a source, and one for all of a namespace that lose DNS."""
+def _of_cuts(sides: NetworkSides, denials: Sequence[Cut]) -> Iterator[Finding]:
+    """Report one finding per edit and source. Denied DNS lookups get one finding per edit and namespace."""
     groups = defaultdict[tuple[Cause, str, str, bool, bool, bool], list[Cut]](list)
-    for cut in cuts:
-        is_lookup = cut.target is sides.new.connections.dns
-        name = cut.source.vertex.namespace if is_lookup else _about(cut).vertex.key
-        groups[_cause_of(sides, cut), cut.severity, name, is_lookup, cut.may, is_lookup or cut.is_used].append(cut)
-    blind = _blind_scrapers(cuts)
-    for (cause, severity, _, is_lookup, *_), own in groups.items():
-        own.sort(key=_weight, reverse=True)
-        finding = _of_group(sides, cause, own, is_lookup=is_lookup, severity=severity)
-        if any(map(_ends_scrapes, own)) and (lost := blind.pop(finding.object, "")):
-            message = f"{lost}. {finding.message[0].upper()}{finding.message[1:]}"
+    for denial in denials:
+        is_lookup = denial.target is sides.new.connections.dns
+        name = denial.source.vertex.namespace if is_lookup else _about(denial).vertex.key
+        groups[
+            _cause_of(sides, denial), denial.severity, name, is_lookup, denial.may, is_lookup or denial.is_used
+        ].append(denial)
+    scrape_summaries = _blind_scrapers(denials)
+    for (cause, severity, _, is_lookup, *_), group in groups.items():
+        group.sort(key=_weight, reverse=True)
+        finding = _of_group(sides, cause, group, is_lookup=is_lookup, severity=severity)
+        if any(map(_ends_scrapes, group)) and (scrape_summary := scrape_summaries.pop(finding.object, "")):
+            message = f"{scrape_summary}. {finding.message[0].upper()}{finding.message[1:]}"
             weight = finding.weight + ABOVE_OTHER_SCRAPES
-            finding = replace(finding, message=message, summary=f"{finding.object} {lost}", weight=weight)
+            finding = replace(finding, message=message, summary=f"{finding.object} {scrape_summary}", weight=weight)
         yield finding
 
 
-def _ends_scrapes(cut: Cut) -> bool:
-    return cut.purpose == OF_SCRAPES and not cut.may and bool(cut.target.vertex.namespace)
+def _ends_scrapes(denial: Cut) -> bool:
+    return denial.purpose == OF_SCRAPES and not denial.may and bool(denial.target.vertex.namespace)
 
 
-def _blind_scrapers(cuts: Sequence[Cut]) -> dict[str, str]:
-    """What each Prometheus loses by all *cuts* together, as a sentence about it."""
+def _blind_scrapers(denials: Sequence[Cut]) -> dict[str, str]:
+    """Return a phrase for each Prometheus that sums up all the targets that it can no longer scrape."""
     targets, sentences = defaultdict[str, set[Vertex]](set), {}
-    for cut in filter(_ends_scrapes, cuts):
-        targets[cut.source.vertex.key].add(cut.target.vertex)
-    for name, own in targets.items():
-        namespaces = sorted({one.namespace for one in own})
-        where = f"{counted(len(own), 'workload')} in {counted(len(namespaces), 'namespace')}"
+    for denial in filter(_ends_scrapes, denials):
+        targets[denial.source.vertex.key].add(denial.target.vertex)
+    for name, lost_targets in targets.items():
+        namespaces = sorted({target.namespace for target in lost_targets})
+        where = f"{counted(len(lost_targets), 'workload')} in {counted(len(namespaces), 'namespace')}"
         sentences[name] = f"cannot scrape {where}, so their alerts cannot fire"
     return sentences
 
 
-def _weight(cut: Cut) -> float:
-    """The largest share of a path or channel that fails, and 1 more where calls are known to be made."""
-    return cut.is_used + max((float(bool(cut.stopped)), *(share for _, share in cut.shares)))
+def _weight(denial: Cut) -> float:
+    """Return the largest failing share of a path or channel, plus 1 if the connection is known to be used."""
+    return denial.is_used + max((float(bool(denial.stopped)), *(share for _, share in denial.shares)))
 
 
-def _about(cut: Cut) -> Party:
-    """The side of *cut* that a finding names as its object: one that is in a namespace."""
-    return cut.source if cut.source.vertex.namespace else cut.target
+def _about(denial: Cut) -> Party:
+    """Return the end to name as the finding's object: the source, unless it is outside the cluster."""
+    return denial.source if denial.source.vertex.namespace else denial.target
 
 
-def _cause_of(sides: NetworkSides, cut: Cut) -> Cause:
-    before, after = (side.connection(cut.source, cut.target, None) for side in (sides.old, sides.new))
+def _cause_of(sides: NetworkSides, denial: Cut) -> Cause:
+    before, after = (side.connection(denial.source, denial.target, None) for side in (sides.old, sides.new))
     closed = before.ports.possible - after.ports.certain if before and after else None
-    return sides.cause(cut.source, cut.target, closed or None, opens=False)
+    return sides.cause(denial.source, denial.target, closed or None, opens=False)
 
 
-def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_lookup: bool, severity: str) -> Finding:
-    first = cuts[0]
-    pair, likewise = _of_lookups(cuts) if is_lookup else _of_pairs(cuts)
+def _of_group(sides: NetworkSides, cause: Cause, denials: Sequence[Cut], *, is_lookup: bool, severity: str) -> Finding:
+    """Build the finding on *denials* that share a cause and are sorted by weight."""
+    first = denials[0]
+    pair, likewise = _of_lookups(denials) if is_lookup else _of_pairs(denials)
     purpose = f" ({first.purpose})" if first.purpose and not first.shares else ""
-    effects = "; ".join(filter(None, (_shares(cuts, is_certain=severity == ERROR), _stopped(cuts))))
+    effects = "; ".join(filter(None, (_shares(denials, is_certain=severity == ERROR), _stopped(denials))))
     pair += f" ({first.organisation})" if first.organisation and not likewise else ""
-    policies = (one.title for one in sides.new.policies.in_force if key_of_policy(one) == cause.key)
+    policies = (policy.title for policy in sides.new.policies.in_force if key_of_policy(policy) == cause.key)
     deleted = _deleted_policy(sides, cause)
     subject = f"deleting {deleted}" if deleted else next(policies, "a NetworkPolicy")
     caller, predicate, why = first.why
@@ -147,9 +153,14 @@ def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_look
         severity=severity,
         before="allowed" if sides.old.own(first.source) else "",
         after="may be denied" if first.may else "denied",
-        message=". ".join((head + likewise + purpose, *(one[0].upper() + one[1:] for one in (why, effects) if one))),
+        message=". ".join(
+            (
+                head + likewise + purpose,
+                *(sentence[0].upper() + sentence[1:] for sentence in (why, effects) if sentence),
+            )
+        ),
         summary=f"{subject} {'may cut off' if first.may else 'cuts off'} {pair}{f': {effects}' if effects else ''}",
-        workloads=tuple(dict.fromkeys(key for cut in cuts for key in cut.placed)),
+        workloads=tuple(dict.fromkeys(key for denial in denials for key in denial.placed)),
         weight=_weight(first),
         effect=Verdict.PERMANENT_OUTAGE,
     )
@@ -157,81 +168,84 @@ def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_look
 
 
 def _deleted_policy(sides: NetworkSides, cause: Cause) -> str:
-    """The title of the policy that is the *cause*, if the change deletes it; else empty."""
-    if any(key_of_policy(one) == cause.key for one in sides.new.state.cluster.network_policies):
+    """Return the title of the policy behind *cause* if the change deletes it, and otherwise an empty string."""
+    if any(key_of_policy(policy) == cause.key for policy in sides.new.state.cluster.network_policies):
         return ""
-    return next((one.title for one in sides.old.policies.in_force if key_of_policy(one) == cause.key), "")
+    return next((policy.title for policy in sides.old.policies.in_force if key_of_policy(policy) == cause.key), "")
 
 
-def _of_lookups(cuts: Sequence[Cut]) -> tuple[str, str]:
-    """``web and cart from DNS``, and the clause on all *cuts* but the first."""
-    sources = [*dict.fromkeys(cut.source.vertex.name for cut in cuts)]
+def _of_lookups(denials: Sequence[Cut]) -> tuple[str, str]:
+    """Return a phrase such as ``web and cart from DNS``, and a clause on all denials after the first."""
+    sources = [*dict.fromkeys(denial.source.vertex.name for denial in denials)]
     likewise = f"; also affects {listed(sources[1:], MOST_NAMED)}" if sources[1:] else ""
     return f"{listed(sources, MOST_NAMED)} from DNS", likewise
 
 
-def _of_pairs(cuts: Sequence[Cut]) -> tuple[str, str]:
-    """``outside from web, and web from cart and db``: each source with its own targets; and that clause."""
+def _of_pairs(denials: Sequence[Cut]) -> tuple[str, str]:
+    """Return a phrase such as ``web from cart and db`` for all sources, and a clause on the denials after the first."""
     targets = defaultdict[Vertex, dict[str, None]](dict)
-    for cut in cuts:
-        targets[cut.source.vertex][cut.target.vertex.name] = None
+    for denial in denials:
+        targets[denial.source.vertex][denial.target.vertex.name] = None
     named = [(source.name, listed([*names], MOST_NAMED)) for source, names in targets.items()]
-    further = [*targets[cuts[0].source.vertex]][1:]
+    further = [*targets[denials[0].source.vertex]][1:]
     others = [f"to {listed(further, MOST_NAMED)}"] if further else []
     others += [f"from {source} to {names}" for source, names in named[1:]]
     likewise = f"; also denied {', and '.join(others)}" if others else ""
     return ", and ".join(f"{source} from {names}" for source, names in named), likewise
 
 
-def _stopped(cuts: Sequence[Cut]) -> str:
-    """Such as ``channel pay stops``."""
-    names = [*dict.fromkeys(name for cut in cuts for name in cut.stopped)]
+def _stopped(denials: Sequence[Cut]) -> str:
+    """Describe the channels that stop, such as ``channel pay stops``; empty if none does."""
+    names = [*dict.fromkeys(name for denial in denials for name in denial.stopped)]
     if not names:
         return ""
     return f"channels {listed(names, MOST_NAMED)} stop" if names[1:] else f"channel {names[0]} stops"
 
 
-def _shares(cuts: Sequence[Cut], *, is_certain: bool) -> str:
-    """Such as ``100% of purchase requests fail``."""
+def _shares(denials: Sequence[Cut], *, is_certain: bool) -> str:
+    """Describe the failing requests, such as ``100% of purchase requests fail``; empty if none fail."""
     by_path, paths = defaultdict[str, float](float), defaultdict[str, list[str]](list)
-    for path, share in (one for cut in cuts for one in cut.shares):
+    for path, share in (path_share for denial in denials for path_share in denial.shares):
         by_path[path] = min(1.0, by_path[path] + share)
-    for path, share in sorted(by_path.items(), key=lambda item: -item[1]):
+    for path, share in sorted(by_path.items(), key=lambda entry: -entry[1]):
         paths[f"{100 * share:.3g}%"].append(path)
     parts = [f"{share} of {listed(names, MOST_NAMED)} requests" for share, names in paths.items()]
     return f"{listed(parts, MOST_NAMED)} {'fail' if is_certain else 'may fail'}" if parts else ""
 
 
-# ---- openings -------------------------------------------------------------------------------------------------------
+# ---- opened connections ----
 
 
 def _of_openings(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator[Finding]:
-    """Workloads that lose their isolation, and others that hosts outside may newly connect to."""
+    """Warn of workloads that lose their isolation, and of others that external hosts can newly reach."""
     groups = defaultdict[tuple[Cause, str, str], list[Party]](list)
-    free = set[Party]()
+    unisolated = set[Party]()
     for party in common_workloads(sides) if blocks else ():
         before = sides.old.parties.workloads[party.vertex]
-        for side in (INGRESS, EGRESS):
-            if sides.old.connections.is_isolated(before, side) and not sides.new.connections.is_isolated(party, side):
-                groups[sides.cause_of_freedom(party, side), party.vertex.namespace, side].append(party)
-                free |= {party} if side == INGRESS else set()
-    for (cause, _, side), parties in groups.items():
-        yield _opened(cause, parties, ("isolated", "not isolated"), f"the {side} of {{}} is no longer isolated")
+        for direction in (INGRESS, EGRESS):
+            if sides.old.connections.is_isolated(before, direction) and not sides.new.connections.is_isolated(
+                party, direction
+            ):
+                groups[sides.cause_of_freedom(party, direction), party.vertex.namespace, direction].append(party)
+                if direction == INGRESS:
+                    unisolated.add(party)
+    for (cause, _, direction), parties in groups.items():
+        yield _opened(cause, parties, ("isolated", "not isolated"), f"the {direction} of {{}} is no longer isolated")
     for block in blocks:
         hosts = [source for source in block.sources if source.is_outside]
         by_namespace = defaultdict[str, list[Party]](list)
-        for target in (one for one in block.targets if hosts and not one.is_outside and one not in free):
+        for target in (party for party in block.targets if hosts and not party.is_outside and party not in unisolated):
             by_namespace[target.vertex.namespace].append(target)
         for targets in by_namespace.values():
             cause = sides.cause(hosts[0], targets[0], block.ports, opens=True)
-            ranges = [one.key for one in hosts if one != OUTSIDE]
+            ranges = [host.key for host in hosts if host != OUTSIDE]
             who = "external hosts" if hosts[0] == OUTSIDE and (block.is_certain or not ranges) else listed(ranges)
             ports = ports_text(block.ports)
             yield _opened(cause, targets, ("denied", "allowed"), f"{who} can now connect to {{}} on {ports}")
 
 
 def _opened(cause: Cause, parties: Sequence[Party], states: tuple[str, str], sentence: str) -> Finding:
-    """The finding on *parties* of one namespace, whose names stand at ``{}`` in *sentence*."""
+    """Build the warning on *parties* of one namespace, whose names replace ``{}`` in *sentence*."""
     text = sentence.format(listed([party.key for party in parties], MOST_NAMED))
     name, (before, after) = parties[0].key, states
     finding = Finding(
@@ -240,27 +254,40 @@ def _opened(cause: Cause, parties: Sequence[Party], states: tuple[str, str], sen
     return _located(finding, cause)
 
 
-# ---- selectors ------------------------------------------------------------------------------------------------------
+# ---- selectors ----
 
 
 def _idle_policies(sides: NetworkSides) -> Iterator[Finding]:
-    """Policies that newly select no pod; one for all pods of a namespace may be there before them."""
-    idle_before = set(map(key_of_policy, _idle(sides.old)))
+    """Warn of policies that newly select no pod. One for a whole namespace is exempt, as it may precede the pods."""
+    unmatched_before = set(map(key_of_policy, _idle(sides.old)))
     for policy in _idle(sides.new):
         key = key_of_policy(policy)
-        if key not in idle_before:
+        if key not in unmatched_before:
             selected = _selected(sides.old, policy)
             cause = sides.first([key, *(party.vertex for party in selected)])
             yield _located(idle_selector(key, policy.kind, summary=policy.title), cause)
 
 
 def _idle(side: NetworkSide) -> list[NetworkPolicy]:
+    """List the enforced policies whose non-empty pod selector matches no workload."""
     ends = (end for party in side.parties.workloads.values() for end in party.ends)
-    selecting = {id(one) for end in ends for name in (INGRESS, EGRESS) for one in side.policies.selecting(end, name)}
-    own = (one for one in side.policies.in_force if one.subject.pods.requirements and one.tier != OF_PLUGIN)
-    return [one for one in own if id(one) not in selecting and (one.ingress, one.egress) != (None, None)]
+    selecting = {
+        id(policy)
+        for end in ends
+        for direction in (INGRESS, EGRESS)
+        for policy in side.policies.selecting(end, direction)
+    }
+    with_selector = (
+        policy for policy in side.policies.in_force if policy.subject.pods.requirements and policy.tier != OF_PLUGIN
+    )
+    return [
+        policy
+        for policy in with_selector
+        if id(policy) not in selecting and (policy.ingress, policy.egress) != (None, None)
+    ]
 
 
 def _selected(side: NetworkSide, policy: NetworkPolicy) -> list[Party]:
-    parties = (one for one in side.parties.workloads.values() if policy.namespace in ("", one.vertex.namespace))
-    return [one for one in parties if any(policy.subject.pods.matches(dict(end.labels)) for end in one.ends)]
+    """List the workloads on *side* whose labels match the subject of *policy*."""
+    parties = (party for party in side.parties.workloads.values() if policy.namespace in ("", party.vertex.namespace))
+    return [party for party in parties if any(policy.subject.pods.matches(dict(end.labels)) for end in party.ends)]

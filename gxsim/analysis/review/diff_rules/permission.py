@@ -1,4 +1,4 @@
-"""Findings on permissions that a change gives or takes: new powers, new paths to cluster-admin, lost rules."""
+"""Report RBAC effects of a change: new risky permissions, new escalation paths and lost permissions."""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
@@ -32,7 +32,7 @@ MOST_LOST = 3  # groups of verbs in one message
 
 
 def permission_findings(change: Change) -> Iterator[Finding]:
-    """What *change* adds to the powers and paths that were there, and takes from the accounts of workloads."""
+    """Report the permissions and escalation paths that *change* adds, and permissions that it takes from workloads."""
     old, new = (
         Inspection(change.old.placed, change.sides.old.objects),
         Inspection(change.new.placed, change.sides.new.objects),
@@ -43,28 +43,33 @@ def permission_findings(change: Change) -> Iterator[Finding]:
         yield from _lost_permissions(change, old, new)
     before = {(group.workload, group.traits, group.node_rules) for group in old.groups}
     changed = {
-        one.workload for one in new.groups if (change.old_key(one.workload), one.traits, one.node_rules) not in before
+        group.workload
+        for group in new.groups
+        if (change.old_key(group.workload), group.traits, group.node_rules) not in before
     }
     changed |= {key for key, _ in _named_pods(new) - _named_pods(old)}
     if causes := causes | (changed & change.edits.keys()):
         yield from _new_users(change, old, new)
         for key, path in new.escalation.paths.items():
-            if key[0] == "Job" and key not in new.documents:  # made while the change was played; its CronJob is judged
+            # created during the rollout; its CronJob is checked instead
+            if key[0] == "Job" and key not in new.documents:
                 continue
             if change.old_key(key) not in old.escalation.paths and (key in causes or not path.group.is_shipped):
                 yield from _new_path(change, path, causes)
 
 
 def _named_pods(inspection: Inspection) -> set[tuple[Key, str]]:
-    """The StatefulSets with a pod whose name is in a rule, each with that name."""
+    """Return (StatefulSet, pod name) for each StatefulSet pod that an RBAC rule lists in resourceNames."""
     rules = (rule for role in inspection.permissions.roles.values() for rule in role.rules)
-    made = MadeObjects(inspection.cluster, [one for one in inspection.groups if one.workload[0] == "StatefulSet"])
+    generated = MadeObjects(
+        inspection.cluster, [group for group in inspection.groups if group.workload[0] == "StatefulSet"]
+    )
     names = {name for rule in rules for name in rule.resource_names}
-    return {(group.workload, name) for name in names for group, _ in made.pods("", name)}
+    return {(group.workload, name) for name in names for group, _ in generated.pods("", name)}
 
 
 def _new_path(change: Change, path: Path, causes: set[Key]) -> Iterator[Finding]:
-    """The finding on *path* at the first edit that allows one of its steps; none where pods only moved."""
+    """Report *path* at the first edit that enables one of its steps. Nothing is reported if pods merely moved."""
     places = [place for step in path.steps for place in step.places]
     edited = [place for place in places if place.key in causes]
     if edited or not path.by_placement:
@@ -73,39 +78,47 @@ def _new_path(change: Change, path: Path, causes: set[Key]) -> Iterator[Finding]
 
 
 def _new_powers(change: Change, old: Inspection, new: Inspection) -> Iterator[Finding]:
+    """Report new risky permissions, and roles that are newly bound to an implicit subject."""
     for subject, grants in new.own_grants.items():
-        had = old.own_grants.get(subject, [])
-        if not (added := [grant for grant in grants if grant not in had] if grants != had else []):
+        old_grants = old.own_grants.get(subject, [])
+        if not (added := [grant for grant in grants if grant not in old_grants] if grants != old_grants else []):
             continue
         holdings = Holder(grants).holdings()
         by_place = defaultdict[Place, list[list[Holding]]](list)
-        for same in by_power(new_holdings(old.permissions.grants(subject), grants)):
-            by_place[_edited_places(change, same[0].grant)[0]].append(same)
-        for place, powers in by_place.items():
-            yield _located(change, power_finding(new, subject, *powers), [place])
-        others = {(grant.binding.role_key, grant.namespace) for grant in (*had, *(one.grant for one in holdings))}
-        for grant in {one.binding: one for one in added if is_open(subject)}.values():
+        for privilege_holdings in by_power(new_holdings(old.permissions.grants(subject), grants)):
+            by_place[_edited_places(change, privilege_holdings[0].grant)[0]].append(privilege_holdings)
+        for place, privileges in by_place.items():
+            yield _located(change, power_finding(new, subject, *privileges), [place])
+        others = {
+            (grant.binding.role_key, grant.namespace)
+            for grant in (*old_grants, *(holding.grant for holding in holdings))
+        }
+        for grant in {grant.binding: grant for grant in added if is_open(subject)}.values():
             if (grant.binding.role_key, grant.namespace) not in others:
                 finding = open_finding(new, subject, grant)
                 yield _located(change, finding, _edited_places(change, grant))
 
 
 def _new_users(change: Change, old: Inspection, new: Inspection) -> Iterator[Finding]:
-    """The workloads that newly mount the token of an account which had its powers before."""
-    had = {(group.workload, group.account) for group in old.groups if group.has_token}
+    """Warn of workloads that newly mount the token of a ServiceAccount that already had risky permissions."""
+    mounted_before = {(group.workload, group.account) for group in old.groups if group.has_token}
     for account, groups in new.users.items():
-        for group in (one for one in groups if one.has_token and (change.old_key(one.workload), account) not in had):
+        for group in (
+            candidate
+            for candidate in groups
+            if candidate.has_token and (change.old_key(candidate.workload), account) not in mounted_before
+        ):
             holdings = Holder(old.own_grants.get(account, ())).holdings()
-            kept = [*by_power(one for one in holdings if one.grant in new.own_grants.get(account, ()))]
+            kept = [*by_power(holding for holding in holdings if holding.grant in new.own_grants.get(account, ()))]
             if kept and group.workload not in new.escalation.paths:
-                powers = listed([phrase_of(same) for same in kept], 3)
-                text = f"the token of {account}, which {powers}"
+                privileges = listed([phrase_of(privilege_holdings) for privilege_holdings in kept], 3)
+                text = f"the token of {account}, which {privileges}"
                 finding = Finding(
                     object=group.name,
                     rule=POWER,
                     severity=WARNING,
                     before="",
-                    after=powers,
+                    after=privileges,
                     message=f"pods now mount {text}",
                     summary=f"{group.name} now mounts {text}",
                 )
@@ -113,7 +126,7 @@ def _new_users(change: Change, old: Inspection, new: Inspection) -> Iterator[Fin
 
 
 def _lost_permissions(change: Change, old: Inspection, new: Inspection) -> Iterator[Finding]:
-    """What the accounts whose token pods have before and after the change may do no more."""
+    """Warn of permissions lost by ServiceAccounts whose token pods mount on both sides."""
     for account, groups in new.users.items():
         if not (groups[0].has_token and any(group.has_token for group in old.users.get(account, ()))):
             continue
@@ -122,7 +135,9 @@ def _lost_permissions(change: Change, old: Inspection, new: Inspection) -> Itera
         lost = [(grant, words) for grant in gone for words in _lost_words(grant, grants)]
         if lost:
             texts = [*dict.fromkeys(words for _, words in lost)]
-            what = "; ".join(texts[:MOST_LOST] + [f"{len(texts) - MOST_LOST} more"] * (len(texts) > MOST_LOST))
+            what = "; ".join(texts[:MOST_LOST])
+            if len(texts) > MOST_LOST:
+                what += f"; {len(texts) - MOST_LOST} more"
             finding = Finding(
                 object=account.key,
                 rule=LOST,
@@ -135,26 +150,26 @@ def _lost_permissions(change: Change, old: Inspection, new: Inspection) -> Itera
             yield _located(change, finding, _edited_places(change, lost[0][0]))
 
 
-def _lost_words(grant: Grant, left: Collection[Grant]) -> list[str]:
-    """What of *grant* none of those that are *left* allows: ``list/watch on pods in shop``."""
+def _lost_words(grant: Grant, remaining: Collection[Grant]) -> list[str]:
+    """Describe the parts of *grant* that no *remaining* grant allows, such as ``list/watch on pods in shop``."""
     verbs, targets = defaultdict[str, dict[str, None]](dict), defaultdict[str, list[str]](list)
     for request in requests_of(grant):
-        if not any(other.allows(request) for other in left):
+        if not any(other.allows(request) for other in remaining):
             verbs[request.url or f"{request.full_resource} {request.name}".rstrip()][request.verb] = None
-    for target, own in verbs.items():
-        targets["/".join(own)].append(target)
+    for target, target_verbs in verbs.items():
+        targets["/".join(target_verbs)].append(target)
     where = f" in {grant.namespace}" if grant.namespace else ""
     return [f"{words} on {listed(names)}{where}" for words, names in targets.items()]
 
 
 def _edited_places(change: Change, grant: Grant) -> list[Place]:
-    """The places of *grant* in edited objects: first the binding if only that is edited, else the rule."""
+    """List the locations of *grant*, with those that the change edits first."""
     places = [*places_of(grant), Place(grant.binding.role_key)]
     return sorted(places, key=lambda place: _is_as_before(change, place))
 
 
 def _is_as_before(change: Change, place: Place) -> bool:
-    """Whether both sides have what stands at *place*."""
+    """Return True if the field at *place* is the same on both sides."""
     old, new = change.edits.get(place.key, (None, None))
     return place.key not in change.edits or bool(
         old and new and at_path(old.value, place.path) == at_path(new.value, place.path)
@@ -162,7 +177,7 @@ def _is_as_before(change: Change, place: Place) -> bool:
 
 
 def _located(change: Change, finding: Finding, places: Sequence[Place]) -> Finding:
-    """*finding* at the first of *places* in an edited object, or else at the first edited role or binding."""
+    """Locate *finding* at the first of *places* in an edited object, or else at the first edited role or binding."""
     others = (Place(key) for key in change.edits if key[0] in RBAC_KINDS)
     place = next((place for place in (*places, *others) if place.key in change.edits), None)
     if place is None:

@@ -1,4 +1,4 @@
-"""The needs that network policies allow where pods run now, and newly refuse on other nodes that take these pods."""
+"""Find dependencies that policies allow where pods run now, but newly deny on other nodes that could host them."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -16,42 +16,44 @@ from gxsim.kube.netpol.connections import PortSet
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS
 from gxsim.simulation.dependencies.graph import GROUP, Dependency, Vertex
 
-OPEN = 2  # in ``_openness``
+OPEN = 2  # the value of ``_openness`` for an allowed connection
 
 
 def placed_needs(sides: NetworkSides) -> Iterator[tuple[Dependency, Party, Party]]:
-    """Each such need with its caller and what that calls; for a member of a group, that is its own workload."""
+    """Yield each such dependency with its source and target. A consensus member's target is its own workload."""
     old, new = sides.old.graph.restrictions, sides.new.graph.restrictions
-    places = _Places(sides)
-    for need in sides.new.graph.dependencies if new.refusable else ():
-        source = sides.new.parties.workloads.get(need.source)
-        if source is None or need not in new.refusable or need in new.refused:
+    node_pairs = _Places(sides)
+    for dependency in sides.new.graph.dependencies if new.refusable else ():
+        source = sides.new.parties.workloads.get(dependency.source)
+        if source is None or dependency not in new.refusable or dependency in new.refused:
             continue
-        called = source.vertex if need.target.kind == GROUP else sides.new.graph.called(need)[0]
+        called = source.vertex if dependency.target.kind == GROUP else sides.new.graph.called(dependency)[0]
         target = sides.new.parties.services.get(called) or sides.new.parties.workloads.get(called)
-        if target is None or need in old.refused:
+        if target is None or dependency in old.refused:
             continue
-        if (need not in old.refusable or _is_edited(sides, source, target)) and places.are_fewer(source, target):
-            yield need, source, target
+        if (dependency not in old.refusable or _is_edited(sides, source, target)) and node_pairs.are_fewer(
+            source, target
+        ):
+            yield dependency, source, target
 
 
 def _is_edited(sides: NetworkSides, source: Party, target: Party) -> bool:
-    """Whether the change edits one of the two workloads, or a policy that decides between them."""
+    """Return True if the change edits either workload, or a policy that applies between them."""
     ends = [*((end, EGRESS) for end in source.ends), *((end, INGRESS) for end in target.ends)]
-    policies = (one for side in (sides.old, sides.new) for end in ends for one in side.policies.selecting(*end))
-    workloads = (one.vertex for one in (source, target, *sides.new.parties.backends(target.vertex)))
+    policies = (policy for side in (sides.old, sides.new) for end in ends for policy in side.policies.selecting(*end))
+    workloads = (party.vertex for party in (source, target, *sides.new.parties.backends(target.vertex)))
     return sides.change.edits.first([*workloads, *map(key_of_policy, policies)]) is not None
 
 
 class _Places:
-    """The pairs of nodes between which pods may connect on both *sides* of a change."""
+    """Compares the pairs of nodes between which pods may connect on both *sides* of a change."""
 
     def __init__(self, sides: NetworkSides):
         self._sides, self._nodes = sides, Nodes(sides.change.new)
         self._taking = cache(self._nodes_taking)
 
     def are_fewer(self, source: Party, target: Party) -> bool:
-        """Whether some are less open than before, or not open where the workloads are new."""
+        """Return True if any pair of eligible nodes is less open than before or, for a new workload, not fully open."""
         connection = self._sides.new.connection(source, target, None)
         if connection is None:
             return False
@@ -64,21 +66,21 @@ class _Places:
         return bool((after < before).any())
 
     def _nodes_taking(self, vertex: Vertex) -> list[str]:
-        """The names of the nodes that take pods of a workload, or of those behind a Service."""
-        side, taking = self._sides.change.new, np.zeros(len(self._nodes.state.nodes), bool)
-        for key in [one.vertex for one in self._sides.new.parties.backends(vertex)] or [vertex]:
+        """List the nodes that could host the pods of a workload, or of the workloads behind a Service."""
+        side, eligible = self._sides.change.new, np.zeros(len(self._nodes.state.nodes), bool)
+        for key in [backend.vertex for backend in self._sides.new.parties.backends(vertex)] or [vertex]:
             if key not in side.workloads:
                 return [node.name for node in side.state.nodes]
             template = side.workloads[key].workload.template
-            for causes in self._nodes.of_pods(key, template) or [self._nodes.of_template(template)]:
-                taking |= nodes_left(causes)
-        return sorted(self._nodes.names("node", taking))
+            for masks in self._nodes.of_pods(key, template) or [self._nodes.of_template(template)]:
+                eligible |= nodes_left(masks)
+        return sorted(self._nodes.names("node", eligible))
 
 
 def _openness(
     side: NetworkSide, pair: tuple[Party, Party], nodes: tuple[list[str], list[str]], ports: PortSet
 ) -> NDArray[np.int8]:
-    """(nodes of the source, of the target) 2 where new pods on them reach one of *ports*, 1 where they may, else 0."""
+    """Rate each (source node, target node) pair: 2 if new pods can connect on any of *ports*, 1 if they may, else 0."""
     if not all(nodes):
         return np.zeros((0, 0), np.int8)
     sources, targets = ([_on(party, name) for name in names] for party, names in zip(pair, nodes, strict=True))
@@ -87,6 +89,6 @@ def _openness(
 
 
 def _on(party: Party, node: str) -> Party:
-    """*party* with new pods on *node*, which have none of the addresses that the input gives."""
+    """Return *party* as if its pods were recreated on *node*, without their current addresses."""
     ends = (replace(end, node=node, address="") if end.namespace else end for end in party.ends)
     return replace(party, ends=tuple(dict.fromkeys(ends)))

@@ -1,4 +1,4 @@
-"""Findings in the rules that say where pods run: anti-affinity and spread."""
+"""Report pod anti-affinity and topology spread constraints that a change removes or weakens."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -16,11 +16,14 @@ from gxsim.model.k8s.pod import PodAffinityTerm
 from gxsim.util.units import counted, listed
 
 AREAS = {HOSTNAME: "node"} | {label: kind.lower() for kind in ("Zone", "Region") for label in LABELS[kind]}
-BY_SIZE = ("node", "zone", "region")  # pods in different ones of these are in different ones of those before
+BY_SIZE = ("node", "zone", "region")  # pods that are apart at one level are also apart at all earlier levels
 
 
 class Apart(NamedTuple):
-    """A rule keeps the pods of a workload from those of *other* by the label *key*, always or where it can."""
+    """A rule that separates a workload's pods from those of *other* by the topology *key*.
+
+    *max_skew* is 0 for anti-affinity and positive for a spread constraint.
+    """
 
     key: str
     other: Key
@@ -28,15 +31,17 @@ class Apart(NamedTuple):
     max_skew: int = 0
 
     def implies(self, rule: "Apart") -> bool:
-        """Whether this gives all that *rule* does."""
-        own, others = AREAS.get(self.key, ""), AREAS.get(rule.key, "")
-        is_wider = bool(own and others and not self.max_skew and BY_SIZE.index(own) >= BY_SIZE.index(others))
+        """Return True if this rule guarantees everything that *rule* does."""
+        level, other_level = AREAS.get(self.key, ""), AREAS.get(rule.key, "")
+        is_wider = bool(
+            level and other_level and not self.max_skew and BY_SIZE.index(level) >= BY_SIZE.index(other_level)
+        )
         is_as_strict = self.is_hard >= rule.is_hard and self.max_skew <= rule.max_skew
         return self.other == rule.other and (self.key == rule.key or is_wider) and is_as_strict
 
 
 def placement_findings(change: Change) -> Iterator[Finding]:
-    """What no longer keeps pods apart, and what ties them to fewer nodes."""
+    """Report weakened separation rules, rules that newly select nothing, and new restrictions to fewer nodes."""
     for pair in pairs(change):
         if pair.key[0] != "DaemonSet":
             yield from _kept_apart(pair)
@@ -46,11 +51,11 @@ def placement_findings(change: Change) -> Iterator[Finding]:
 
 
 def _selected(side: Side, owner: Owner, term: PodAffinityTerm) -> list[Key]:
-    """The workloads whose pods *term* of *owner* means; for a selector of namespaces, in any."""
+    """List the workloads that the *term* of *owner* selects. A namespaceSelector is assumed to match all namespaces."""
     namespaces = side.in_namespace if term.namespace_selector else term.namespaces or (owner.namespace,)
     others = (other for namespace in namespaces for other in side.in_namespace.get(namespace, ()))
-    own = owner.workload.template.labels
-    return [one.full_key for one in others if term.selects(own, one.workload.template.labels)]
+    labels = owner.workload.template.labels
+    return [other.full_key for other in others if term.selects(labels, other.workload.template.labels)]
 
 
 def _anti_affinities(side: Side, owner: Owner) -> list[Apart]:
@@ -71,63 +76,66 @@ def _spreads(owner: Owner) -> list[Apart]:
 
 
 def _kept_apart(pair: Pair) -> Iterator[Finding]:
-    change, successors = pair.change, {old: new for new, old in pair.change.predecessors.items()}
-    now = [*_anti_affinities(change.new, pair.new), *_spreads(pair.new)]
+    """Report the workload's anti-affinity and spread rules that no rule on the new side implies."""
+    change, new_keys = pair.change, {old: new for new, old in pair.change.predecessors.items()}
+    new_rules = [*_anti_affinities(change.new, pair.new), *_spreads(pair.new)]
 
     def lost(rules: Sequence[Apart]) -> list[Apart]:
-        renamed = (rule._replace(other=successors.get(rule.other, rule.other)) for rule in rules)
-        left = (rule for rule in renamed if rule.other in change.new.workloads)
-        weaker = (rule for rule in left if not any(new.implies(rule) or _replaces(pair, new, rule) for new in now))
+        renamed = (rule._replace(other=new_keys.get(rule.other, rule.other)) for rule in rules)
+        relevant = (rule for rule in renamed if rule.other in change.new.workloads)
+        weaker = (
+            rule for rule in relevant if not any(new.implies(rule) or _replaces(pair, new, rule) for new in new_rules)
+        )
         return sorted(weaker, key=lambda rule: (not rule.is_hard, rule.other != pair.key))
 
     if rules := lost(_anti_affinities(change.old, pair.old)):
-        yield _weaker(pair, "anti-affinity", rules, now)
+        yield _weaker(pair, "anti-affinity", rules, new_rules)
     if rules := lost(_spreads(pair.old)):
-        yield _weaker(pair, "spread", rules, now)
+        yield _weaker(pair, "spread", rules, new_rules)
 
 
 def _replaces(pair: Pair, new: Apart, old: Apart) -> bool:
-    """Whether an even spread stands in for anti-affinity between the replicas: it keeps them on several nodes, too."""
+    """Return True if a maxSkew 1 spread replaces anti-affinity between replicas.
+
+    It also keeps them on several nodes.
+    """
     return not old.max_skew and new.max_skew == 1 and new._replace(max_skew=0) == old and old.other == pair.key
 
 
-def _weaker(pair: Pair, rule: str, lost: Sequence[Apart], now: Sequence[Apart]) -> Finding:
+def _weaker(pair: Pair, rule: str, lost: Sequence[Apart], new_rules: Sequence[Apart]) -> Finding:
+    """Build the finding on the *lost* rules, of which the first is the most important."""
     first, is_spread = lost[0], rule == "spread"
-    area, kind = AREAS.get(first.key, f"value of {first.key}"), _words(first)
-    left = next((new for new in now if new.other == first.other and bool(new.max_skew) == is_spread), None)
+    level, kind = AREAS.get(first.key, f"value of {first.key}"), _words(first)
+    remaining = next((new for new in new_rules if new.other == first.other and bool(new.max_skew) == is_spread), None)
     field = "topology_spread_constraints" if is_spread else "pod_anti_affinity"
     is_same = getattr(pair.templates[0], field) == getattr(pair.templates[1], field)
-    is_other_key = left is not None and _words(left) == kind
-    what = (
-        f"now uses {AREAS.get(left.key, left.key)}"
-        if left and is_other_key
-        else f"is now {_words(left, beside=first)}"
-        if left
-        else "no longer selects them"
-        if is_same
-        else "removed"
-    )
-    if is_spread:
-        text = f"replicas may now be spread less evenly over {area}s"
-    elif first.other == pair.key:
-        text = f"replicas may now share a {area}"
+    if remaining and _words(remaining) == kind:
+        what = f"now uses {AREAS.get(remaining.key, remaining.key)}"
+    elif remaining:
+        what = f"is now {_words(remaining, beside=first)}"
     else:
-        text = f"pods may now share a {area} with {listed([name_of(one.other) for one in lost], 2)}"
+        what = "no longer selects them" if is_same else "removed"
+    if is_spread:
+        text = f"replicas may now be spread less evenly over {level}s"
+    elif first.other == pair.key:
+        text = f"replicas may now share a {level}"
+    else:
+        text = f"pods may now share a {level} with {listed([name_of(lost_rule.other) for lost_rule in lost], 2)}"
     state = pair.change.new.state
     nodes = [state.nodes[node] for node in state.pod_node[pair.change.new.pods[pair.key]]]
     remark = ""
     if first.other == pair.key and (count := len({node.labels.get(first.key) for node in nodes})) > 1:
-        remark = f". They still run {'on' if area == 'node' else 'in'} {counted(count, area)}"
+        remark = f". They still run {'on' if level == 'node' else 'in'} {counted(count, level)}"
     path = pair.in_pod("topologySpreadConstraints") if is_spread else pair.in_pod("affinity", "podAntiAffinity")
     cause, path = (first.other, ("spec", "template", "metadata")) if is_same else (None, path)
-    states = f"{kind} by {area}", _words(left, beside=first) if left else "none"
+    states = f"{kind} by {level}", _words(remaining, beside=first) if remaining else "none"
     severity = ERROR if first.is_hard else WARNING
     finding = pair.finding(rule, severity, states, text, detail=f"{kind} {what}", path=path, cause=cause)
     return replace(finding, message=finding.message + remark)
 
 
 def _words(rule: Apart, *, beside: Apart | None = None) -> str:
-    """``required anti-affinity``; what tells it from the rule *beside* it, where there is one."""
+    """Describe *rule*, such as ``required anti-affinity``. Its level is added if it differs from that of *beside*."""
     by = f" by {AREAS.get(rule.key, rule.key)}" if beside and beside.key != rule.key else ""
     if rule.max_skew:
         return f"spread{by} with maxSkew {rule.max_skew} and {'DoNotSchedule' if rule.is_hard else 'ScheduleAnyway'}"
@@ -135,12 +143,12 @@ def _words(rule: Apart, *, beside: Apart | None = None) -> str:
 
 
 def _idle_rules(change: Change, key: Key) -> Iterator[Finding]:
-    """Rules of an edited workload that select no pod, and did or were not there."""
+    """Warn of placement rules of an edited workload that newly select no pod."""
 
-    def idle(side: Side) -> list[str]:
+    def unmatched(side: Side) -> list[str]:
         if (owner := side.workloads.get(key) or side.workloads.get(change.old_key(key))) is None:
             return []
         return idle_kinds(side.selectable, owner.workload.template)
 
-    for name in dict.fromkeys(name for name in idle(change.new) if name not in idle(change.old)):
+    for name in dict.fromkeys(name for name in unmatched(change.new) if name not in unmatched(change.old)):
         yield idle_selector(key, name, summary=f"{name_of(key)}: {name}", workloads=(key,))

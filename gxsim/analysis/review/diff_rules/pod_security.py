@@ -1,4 +1,4 @@
-"""Findings on Pod Security: pods that violate a level of their namespace and did not before, and lowered levels."""
+"""Report pods that newly violate a Pod Security level of their namespace, and namespaces that lower their level."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -20,14 +20,14 @@ from gxsim.model.k8s.pod_security import NamespaceSecurity
 from gxsim.util.units import counted, listed
 
 RULE = "pod-security"
-MOST_FIXES = 4  # in one message; so many has a container without a securityContext
-UNLABELLED = ""  # in place of a mode: baseline, where no label says what a namespace enforces
+MOST_FIXES = 4  # per message; a container without a securityContext needs this many
+UNLABELLED = ""  # a pseudo-mode that applies baseline to namespaces without an enforce label
 EFFECTS = {WARN: "kubectl prints a warning", AUDIT: "the audit log records it", UNLABELLED: "no level is enforced"}
 
 
 @dataclass(frozen=True)
 class Judge:
-    """One *side* of a change; *cluster* is its own, with what the running pods show."""
+    """Evaluates Pod Security on one *side*. *cluster* includes what the running pods reveal about admission."""
 
     side: Side
     cluster: Cluster
@@ -36,7 +36,7 @@ class Judge:
         return self.cluster.namespaces.get(namespace) or {}
 
     def standard(self, namespace: str, mode: str) -> Standard:
-        """What *namespace* asks for in *mode* by a label of its own."""
+        """Return the standard that the labels of *namespace* set for *mode*, or privileged if they set none."""
         labels = self.labels(namespace)
         if mode == UNLABELLED:
             return Standard() if f"{PREFIX}{ENFORCE}" in labels else Standard(BASELINE)
@@ -44,7 +44,7 @@ class Judge:
 
     @cached_property
     def templates(self) -> dict[Key, PodTemplate]:
-        """Of the next pod of each workload that may still make one, with what webhooks add; and of bare pods."""
+        """The template of each bare pod and of each unfinished workload's next pod, including what webhooks add."""
         state = self.side.state
         owners = ((row, owner) for row, owner in enumerate(state.owners) if not owner.workload.finished)
         templates = {
@@ -61,26 +61,29 @@ class Judge:
         return NamespaceSecurity(server_minor=release.minor)
 
     def violations(self, key: Key, standard: Standard, *, is_enforced: bool) -> list[PodViolation]:
-        """How the next pod of *key* violates *standard*; webhooks and exemptions are known of an enforced one only."""
+        """List how the next pod of *key* violates *standard*.
+
+        The effects of webhooks and exemptions are known only if the standard is enforced.
+        """
         shown = self.cluster.pod_security.get(key[1], self._server) if is_enforced else self._server
         return remaining_violations(self.templates[key], standard, shown, key) if key in self.templates else []
 
 
 def pod_security_findings(change: Change) -> Iterator[Finding]:
-    """What the edits of namespaces and of templates mean for Pod Security."""
+    """Report how edits to namespace labels and pod templates affect Pod Security admission."""
     if not any(kind in ("Namespace", "Pod", *WORKLOADS) for kind, _, _ in change.edits):
         return
     old, new = change.sides.old, change.sides.new
     after = with_pod_security(change.new.state.cluster, new.model, new.objects, Before(old.cluster, old.objects))
-    judges = Judge(change.old, change.old.state.cluster), Judge(change.new, after)
+    views = Judge(change.old, change.old.state.cluster), Judge(change.new, after)
     namespaces = (key[2] for key in change.edits if key[0] == "Namespace" and key not in change.refused)
-    relabelled = [name for name in namespaces if _is_relabelled(name, *judges)]
+    relabelled = [name for name in namespaces if _is_relabelled(name, *views)]
     for namespace in relabelled:
         if not change.edits.removes(("Namespace", "", namespace)):
-            yield from _lowered(change, namespace, *judges)
-    for key in judges[1].templates:
+            yield from _lowered(change, namespace, *views)
+    for key in views[1].templates:
         if key in change.edits or (key[1] in relabelled and key[0] != "Pod"):
-            findings = (_violating(change, key, mode, *judges) for mode in (*MODES, UNLABELLED))
+            findings = (_violating(change, key, mode, *views) for mode in (*MODES, UNLABELLED))
             yield from [finding for finding in findings if finding][:1]
 
 
@@ -89,7 +92,7 @@ def _is_relabelled(namespace: str, old: Judge, new: Judge) -> bool:
 
 
 def _lowered(change: Change, namespace: str, old: Judge, new: Judge) -> Iterator[Finding]:
-    """The first mode in which *namespace* asks for less than before."""
+    """Warn of the first mode in which *namespace* has a lower level than before."""
     for mode in MODES:
         before, after = old.standard(namespace, mode), new.standard(namespace, mode)
         if after.rank < before.rank:
@@ -102,9 +105,10 @@ def _lowered(change: Change, namespace: str, old: Judge, new: Judge) -> Iterator
 
 
 def _violating(change: Change, key: Key, mode: str, old: Judge, new: Judge) -> Finding | None:
-    """The finding that the pods of *key* fail a check of the standard of *mode*, and did not before.
+    """Return a finding if the pods of *key* newly fail a check of the standard for *mode*.
 
-    Pods that were refused already are no worse off. The label is the cause where the template is as sound as it was.
+    Pods that were already rejected are not reported. The namespace label is blamed unless the template has new
+    violations.
     """
     namespace, old_key, is_enforced = key[1], change.old_key(key), mode == ENFORCE
     before, standard = old.standard(namespace, mode), new.standard(namespace, mode)
@@ -115,36 +119,40 @@ def _violating(change: Change, key: Key, mode: str, old: Judge, new: Judge) -> F
     added = _beyond(violations, known)
     if not added or (is_enforced and known):
         return None
-    of_template = _beyond(added, old.violations(old_key, standard, is_enforced=is_enforced))
+    template_violations = _beyond(added, old.violations(old_key, standard, is_enforced=is_enforced))
     path = template_path(key[0])
-    details = _details(of_template or added, path)
+    details = _details(template_violations or added, path)
     if is_enforced:
-        is_running = not of_template and key[0] != "CronJob" and change.old.pods.get(old_key)
+        is_running = not template_violations and key[0] != "CronJob" and change.old.pods.get(old_key)
         pods = "replacement pods" if is_running else "new pods"
         finding = _finding(
             key, ERROR, ("admitted", "refused"), f"Pod Security {standard} rejects {pods}", f"({details})"
         )
     else:
         text, detail = f"pods violate Pod Security {standard.level}", f"({details}); {EFFECTS[mode]}"
-        finding = _finding(key, WARNING, ("", listed([one.reason for one in added])), text, detail)
-    if of_template and key in change.edits:
-        return _at(change, finding, key, (*path, *of_template[0].fixes[0].steps))
+        finding = _finding(key, WARNING, ("", listed([violation.reason for violation in added])), text, detail)
+    if template_violations and key in change.edits:
+        return _at(change, finding, key, (*path, *template_violations[0].fixes[0].steps))
     label = f"{PREFIX}{mode}{'-version' if before.level == standard.level else ''}"
     return _at(change, finding, ("Namespace", "", namespace), ("metadata", "labels", label))
 
 
 def _beyond(violations: Sequence[PodViolation], known: Sequence[PodViolation]) -> list[PodViolation]:
-    """Those of *violations* with a fault that the *known* ones lack, wherever it stands in a list."""
+    """Return the *violations* that have a fault which the *known* ones lack, ignoring positions in lists."""
 
     def faults(violation: PodViolation) -> list[tuple[str, str]]:
         return [(violation.reason, fix.advice) for fix in violation.fixes]
 
     before = [fault for violation in known for fault in faults(violation)]
-    return [one for one in violations if any(faults(one).count(own) > before.count(own) for own in faults(one))]
+    return [
+        violation
+        for violation in violations
+        if any(faults(violation).count(fault) > before.count(fault) for fault in faults(violation))
+    ]
 
 
 def _details(violations: Sequence[PodViolation], template: Sequence[str]) -> str:
-    """The fields at fault with what to write, below the *template* of a workload."""
+    """List the offending fields with their fixes. *template* is the path of the pod template; empty for a bare pod."""
     fixes = [fix for violation in violations for fix in violation.fixes]
     more = [f"and {counted(len(fixes) - MOST_FIXES, 'more field')}"] if fixes[MOST_FIXES:] else []
     return f"{'in the pod template, ' if template else ''}{'; '.join([*map(str, fixes[:MOST_FIXES]), *more])}"
@@ -164,7 +172,7 @@ def _finding(key: Key, severity: str, states: tuple[str, str], text: str, detail
 
 
 def _at(change: Change, finding: Finding, cause: Key, path: FieldPath) -> Finding:
-    """*finding* at the field *path* of its *cause*, or at the nearest parent where the field is not written."""
+    """Locate *finding* at the field *path* of its *cause*, or at the nearest parent that exists."""
     document = change.edits[cause].new if cause in change.edits else None
     if document is None:
         return replace(finding, cause=cause)

@@ -1,21 +1,21 @@
-"""Findings in the objects beside a workload: disruption budgets, quotas, and the selectors of Services."""
+"""Report the effects of a change on PDBs, ResourceQuotas, LimitRanges and Service selectors."""
 
 from collections.abc import Iterator, Sequence
 from functools import cache
 
 from gxsim.analysis.placement.unschedulable import who_refuses
 from gxsim.analysis.review.base.change import Change, Side
-from gxsim.analysis.review.base.next_pod import next_pod_denial
-from gxsim.analysis.review.base.pdb_status import BUDGET, guard_of
-from gxsim.analysis.review.base.rollout_limits import (
+from gxsim.analysis.review.base.next_pod import (
     EFFECTS,
     FINE,
     NOT_REPLACED,
     SMALLER_SURGE,
     STUCK,
+    next_pod_denial,
     rollout_bounds,
     rollout_effect,
 )
+from gxsim.analysis.review.base.pdb_status import BUDGET, guard_of
 from gxsim.analysis.review.diff_rules.workload import Pair, new_jobs, pairs
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, idle_selector, name_of
 from gxsim.kube.controllers.admission.admission import Admission
@@ -23,20 +23,24 @@ from gxsim.model.k8s.cluster import WITH_REPLICAS
 from gxsim.model.k8s.denial import Denial
 from gxsim.util.units import listed
 
-POLICIES = ("ResourceQuota", "LimitRange")  # kinds that admission asks
+POLICIES = ("ResourceQuota", "LimitRange")
 
 
 def policy_findings(change: Change) -> Iterator[Finding]:
-    """What budgets and quotas do to workloads after the change and did not before, and what selects no pod."""
+    """Report new effects of PDBs and quotas on workloads, and Services or PDBs that newly select no pod."""
     for key in (key for key in change.touched if key[0] in WITH_REPLICAS):
         yield from _budgets(change, key)
     admission, policies = cache(Admission), [key for key in change.edits if key[0] in POLICIES]
     for pair in (pair for pair in pairs(change) if pair.key[0] != "Job" and _has_limits(change.new, pair.key[1])):
-        own = [key for key in policies if key[1] == pair.key[1]]
-        whole = bool(own) or pair.key in change.edits
-        new, denial = _admitted(change.new, admission(change.new.state), pair.key, whole_surge=whole)
-        if denial and new > _admitted(change.old, admission(change.old.state), pair.old_key, whole_surge=whole)[0]:
-            yield _refused(pair, new, denial, own)
+        edited_limits = [key for key in policies if key[1] == pair.key[1]]
+        check_full_surge = bool(edited_limits) or pair.key in change.edits
+        effect, denial = _admitted(change.new, admission(change.new.state), pair.key, whole_surge=check_full_surge)
+        if (
+            denial
+            and effect
+            > _admitted(change.old, admission(change.old.state), pair.old_key, whole_surge=check_full_surge)[0]
+        ):
+            yield _refused(pair, effect, denial, edited_limits)
     for pair in new_jobs(change):
         state = change.new.state
         if denial := next_pod_denial(state, admission(state), state.owners.index(pair.new)):
@@ -48,12 +52,13 @@ def policy_findings(change: Change) -> Iterator[Finding]:
 
 
 def _budgets(change: Change, key: Key) -> Iterator[Finding]:
+    """Report a workload whose PDBs newly block drains, or protect fewer of its pods."""
     old, new, name = guard_of(change.old, change.old_key(key)), guard_of(change.new, key), name_of(key)
     if not (change.new.pods[key] or key in change.waiting) or not (old.budgets or new.budgets):
         return
     cause, names = (
         change.edits.first((*new.keys, *old.keys, key)),
-        listed([one.name for one in new.budgets or old.budgets]),
+        listed([pdb.name for pdb in new.budgets or old.budgets]),
     )
     if new.budgets and not new.allowed and (old.allowed or not old.budgets):
         rule, severity = "drain", ERROR
@@ -61,10 +66,10 @@ def _budgets(change: Change, key: Key) -> Iterator[Finding]:
         detail = str(new.refusal)
     elif old.allowed < old.pods and not new.budgets:
         rule, severity = "budget", ERROR
-        is_there = any(
-            (one.namespace, one.name) == old.keys[0][1:] for one in change.new.state.cluster.disruption_budgets
+        still_exists = any(
+            (pdb.namespace, pdb.name) == old.keys[0][1:] for pdb in change.new.state.cluster.disruption_budgets
         )
-        how = "no longer selects them" if is_there else "removed"
+        how = "no longer selects them" if still_exists else "removed"
         text = "a drain may now evict all its pods at once"
         detail = f"PDB {names} {how}"
     elif old.budgets and new.allowed > old.allowed and old.written != new.written and new.allowed >= min(2, new.pods):
@@ -90,13 +95,13 @@ def _budgets(change: Change, key: Key) -> Iterator[Finding]:
 
 def _has_limits(side: Side, namespace: str) -> bool:
     policies = (*side.state.cluster.quotas, *side.state.cluster.limit_ranges)
-    return any((one["metadata"].get("namespace") or "default") == namespace for one in policies)
+    return any((manifest["metadata"].get("namespace") or "default") == namespace for manifest in policies)
 
 
 def _admitted(side: Side, admission: Admission, key: Key, *, whole_surge: bool) -> tuple[int, Denial | None]:
-    """What admission does to a workload's next rollout and to the replacement of a pod; to a CronJob's next pod.
+    """Return the effect of admission on the workload's next rollout or replacement pod, and the denial behind it.
 
-    Without *whole_surge* only the first pod of a rollout is tried.
+    For a CronJob, the next pod is tested. Unless *whole_surge* is set, only the first surge pod is.
     """
     state, pods = side.state, side.pods[key]
     if not pods:
@@ -107,17 +112,20 @@ def _admitted(side: Side, admission: Admission, key: Key, *, whole_surge: bool) 
     owner = int(state.pod_owner[pods[-1]])
     surge, unavailable = rollout_bounds(side, key)
     if not (denial := next_pod_denial(state, admission, owner)):
-        room, denial = admission.room(state, owner, now=0.0) if whole_surge else (0, None)
-        return (SMALLER_SURGE, denial) if denial and room < surge else (FINE, None)
-    without = state.copy()
-    without.delete(pods[-1])
-    if lasting := next_pod_denial(without, Admission(without), owner):
-        return NOT_REPLACED, lasting
+        spare_pods, denial = admission.room(state, owner, now=0.0) if whole_surge else (0, None)
+        return (SMALLER_SURGE, denial) if denial and spare_pods < surge else (FINE, None)
+    after_deletion = state.copy()
+    after_deletion.delete(pods[-1])
+    if replacement_denial := next_pod_denial(after_deletion, Admission(after_deletion), owner):
+        return NOT_REPLACED, replacement_denial
     return rollout_effect(0, surge, unavailable), denial
 
 
 def _refused(pair: Pair, effect: int, denial: Denial, policies: Sequence[Key]) -> Finding:
-    """A smaller surge is an error where one of the edited *policies* causes it, and not the growth of a workload."""
+    """Build the quota finding.
+
+    A reduced surge is an error only if one of the edited *policies* causes it, rather than the growth of the workload.
+    """
     what = "the next pod is rejected" if pair.key[0] == "CronJob" else EFFECTS[effect]
     causes = sorted(policies, key=lambda key: (key[2] != denial.exceeded_quota, POLICIES.index(key[0])))
     is_error = effect >= STUCK or any(key[2] == denial.exceeded_quota or key[0] == "LimitRange" for key in causes)
@@ -128,10 +136,10 @@ def _refused(pair: Pair, effect: int, denial: Denial, policies: Sequence[Key]) -
 
 
 def _selecting_nothing(side: Side, namespaces: set[str]) -> set[Key]:
-    """The Services and budgets of *namespaces* whose selector matches no pod, nor the template of any."""
+    """Return the Services and PDBs in *namespaces* whose selector matches no pod or pod template."""
     state, pods = side.state, side.selectable
-    selectors = {("Service", one.namespace, one.name): one.selector for one in state.cluster.services}
-    selectors |= {(BUDGET, one.namespace, one.name): one.selector for one in state.cluster.disruption_budgets}
+    selectors = {("Service", service.namespace, service.name): service.selector for service in state.cluster.services}
+    selectors |= {(BUDGET, pdb.namespace, pdb.name): pdb.selector for pdb in state.cluster.disruption_budgets}
     return {
         key
         for key, selector in selectors.items()
@@ -140,9 +148,10 @@ def _selecting_nothing(side: Side, namespaces: set[str]) -> set[Key]:
 
 
 def _idle_selectors(change: Change) -> Iterator[Finding]:
+    """Warn of Services and PDBs that newly select no pod, unless an outage of the Service is already reported."""
     namespaces = {namespace for _, namespace, _ in change.edits}
-    now = _selecting_nothing(change.new, namespaces)
-    said = {gap.name for gap in change.rollout.interrupted}
-    for key in sorted(now - _selecting_nothing(change.old, namespaces) if now else ()):
-        if key[0] == BUDGET or name_of(key) not in said:
+    unmatched = _selecting_nothing(change.new, namespaces)
+    reported = {gap.name for gap in change.rollout.interrupted}
+    for key in sorted(unmatched - _selecting_nothing(change.old, namespaces) if unmatched else ()):
+        if key[0] == BUDGET or name_of(key) not in reported:
             yield idle_selector(key, "PDB" if key[0] == BUDGET else key[0], summary=f"{key[0]} {name_of(key)}")

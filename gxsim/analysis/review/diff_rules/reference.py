@@ -1,4 +1,4 @@
-"""Findings in edited names of classes and other objects that the input lacks, so that their effect is unknown."""
+"""Report edited references to classes and other objects that the input lacks, so that their effect is unknown."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -22,50 +22,66 @@ from gxsim.loader.objects.precedence import identity_of
 
 
 def _users(documents: Sequence[Document]) -> dict[Key, Key]:
-    """For each object that *documents* name, one that does."""
-    keys = ((one, identity[1:]) for one in documents if (identity := identity_of(one)))
-    return {reference.target: key for one, key in keys for reference in references(one, key[1])}
+    """Map each object that *documents* refer to, to one object that refers to it."""
+    keys = ((document, identity[1:]) for document in documents if (identity := identity_of(document)))
+    return {reference.target: key for document, key in keys for reference in references(document, key[1])}
 
 
 class References:
-    """The names that a *change* adds and takes away, and which of them the input has."""
+    """The references that a *change* adds and removes, and whether the input defines their targets."""
 
     def __init__(self, change: Change):
         self.change = change
 
     @cached_property
     def defined(self) -> set[Key]:
-        """The objects of either side."""
+        """The objects defined on either side."""
         return defined_objects(self.change.sides.old, self.change.sides.new)
 
     @cached_property
     def in_use(self) -> set[Key]:
-        """What the old side names, and so is taken to exist."""
+        """The objects that the old side refers to, which are therefore assumed to exist."""
         return set(_users(self.change.sides.old.objects))
 
     def lacks(self, target: Key) -> bool:
-        """Whether nothing in the input says what *target* is."""
+        """Return True if *target* is neither built in nor defined on either side."""
         return is_undefined(target, self.defined)
 
     def edited(self) -> Iterator[tuple[Key, list[Reference], list[Reference]]]:
-        """Each edited object that stays, with the references that it loses and those that it gets."""
+        """Yield (key, removed references, added references) for each edited object that remains."""
         for key, edit in self.change.edits.items():
             if edit.new and key not in self.change.refused:
-                old, new = ({one.target: one for one in references(document, key[1])} for document in edit)
-                yield key, [old[one] for one in old if one not in new], [new[one] for one in new if one not in old]
+                old, new = (
+                    {reference.target: reference for reference in references(document, key[1])} for document in edit
+                )
+                yield (
+                    key,
+                    [old[target] for target in old if target not in new],
+                    [new[target] for target in new if target not in old],
+                )
 
     def findings(self, known: Sequence[Finding]) -> Iterator[Finding]:
-        """Names that are likely wrong, and priorities that may be lower; not of what is *known* not to start."""
-        stuck = {key for one in known if one.rule == "not-ready" and one.severity == ERROR for key in one.workloads}
-        for key, lost, added in self.edited():
+        """Report likely misspelt names, possibly lower priorities and removed classes.
+
+        Workloads that a *known* finding says do not start are skipped.
+        """
+        stuck = {
+            key
+            for finding in known
+            if finding.rule == "not-ready" and finding.severity == ERROR
+            for key in finding.workloads
+        }
+        for key, removed, added in self.edited():
             if key not in stuck:
-                yield from filter(None, (self._likely_missing(key, one) for one in added if self.lacks(one.target)))
-                yield from self._priority(key, lost, added)
+                yield from filter(
+                    None, (self._likely_missing(key, reference) for reference in added if self.lacks(reference.target))
+                )
+                yield from self._priority(key, removed, added)
 
         yield from self._removed_classes()
 
     def _removed_classes(self) -> Iterator[Finding]:
-        """Classes that go and are still named; that of a priority is a finding of each of its workloads."""
+        """Report removed classes that are still in use. A removed PriorityClass is reported per workload instead."""
         edits = self.change.edits
         gone = [key for key in edits if key[0] in WITHOUT_CLASS and key[0] != PRIORITY and edits.removes(key)]
         users = _users(self.change.sides.new.objects) if gone else {}
@@ -73,7 +89,7 @@ class References:
             yield Finding(
                 object=key[2],
                 rule="removed",
-                severity=ERROR if key[0] == "RuntimeClass" else WARNING,  # without it no pod is created
+                severity=ERROR if key[0] == "RuntimeClass" else WARNING,  # no pod is admitted without it
                 before=f"a {key[0]}",
                 after="none",
                 message=f"the {key[0]} is removed, but {users[key][0]} {name_of(users[key])} still uses it",
@@ -82,16 +98,22 @@ class References:
             )
 
     def _likely_missing(self, key: Key, reference: Reference) -> Finding | None:
+        """Return a warning on an undefined target, unless the old side already referred to it."""
         finding = None if reference.target in self.in_use else missing_target_finding(key, reference, self.defined)
         return replace(finding, workloads=(key,)) if finding and key in self.change.new.workloads else finding
 
-    def _priority(self, key: Key, lost: Sequence[Reference], added: Sequence[Reference]) -> Iterator[Finding]:
-        """A class gives way to another or to none, and the value of one of them is unknown."""
-        old, new = (next((one for one in group if one.target[0] == PRIORITY), None) for group in (lost, added))
-        if old is None or not (unknown := [one.target[2] for one in (old, new) if one and self.lacks(one.target)]):
+    def _priority(self, key: Key, removed: Sequence[Reference], added: Sequence[Reference]) -> Iterator[Finding]:
+        """Report a PriorityClass that is replaced or dropped when the value of the old or new class is unknown."""
+        old, new = (
+            next((reference for reference in group if reference.target[0] == PRIORITY), None)
+            for group in (removed, added)
+        )
+        if old is None or not (
+            unknown := [reference.target[2] for reference in (old, new) if reference and self.lacks(reference.target)]
+        ):
             return
         before, after = old.target[2], new.target[2] if new else "none"
-        if after in SYSTEM_PRIORITIES:  # above all others
+        if after in SYSTEM_PRIORITIES:  # higher than any other class
             return
         workload = self.change.old.workloads.get(self.change.old_key(key))
         had_priority = before not in unknown and workload is not None and workload.workload.template.priority > 0
@@ -110,20 +132,26 @@ class References:
         )
 
     def lacking(self, findings: Sequence[Finding]) -> Iterator[str]:
-        """The objects that the effect of an edit depends on and that the input lacks, unless *findings* name them."""
-        said = {(one.cause, one.path) for one in findings}
-        named = {key for one in findings if one.rule in ("not-ready", "removed") for key in one.workloads}
-        for key, lost, added in self.edited():
-            targets = [one.target for one in (*added, *lost) if (key, one.path) not in said and self.lacks(one.target)]
-            if key not in named:
+        """Yield the missing objects that an edit's effect depends on, unless *findings* already name them."""
+        reported_fields = {(finding.cause, finding.path) for finding in findings}
+        reported_workloads = {
+            key for finding in findings if finding.rule in ("not-ready", "removed") for key in finding.workloads
+        }
+        for key, removed, added in self.edited():
+            targets = [
+                reference.target
+                for reference in (*added, *removed)
+                if (key, reference.path) not in reported_fields and self.lacks(reference.target)
+            ]
+            if key not in reported_workloads:
                 targets += self._required(key)
             yield from (f"{target[0]} {name_of(target)}" for target in targets)
 
     def _required(self, key: Key) -> list[Key]:
-        """The lacking ServiceAccounts, ConfigMaps and Secrets that the pods of *key* need on one side only."""
-        change, needs = self.change, list[set[Key]]()
-        for side, own in ((change.old, change.old_key(key)), (change.new, key)):
-            owner = side.workloads.get(own)
+        """List the missing ServiceAccounts, ConfigMaps and Secrets that the pods of *key* need on only one side."""
+        change, required_by_side = self.change, list[set[Key]]()
+        for side, side_key in ((change.old, change.old_key(key)), (change.new, key)):
+            owner = side.workloads.get(side_key)
             lacking = lacking_objects(change.new.state.cluster, owner.workload.template) if owner else ()
-            needs.append({one[:3] for one in lacking if not one.key})
-        return sorted(one for one in needs[0] ^ needs[1] if self.lacks(one))
+            required_by_side.append({required[:3] for required in lacking if not required.key})
+        return sorted(target for target in required_by_side[0] ^ required_by_side[1] if self.lacks(target))

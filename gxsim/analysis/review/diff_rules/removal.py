@@ -1,4 +1,4 @@
-"""Findings of what a change removes, and of objects that pods need to start and no longer find."""
+"""Report the objects that a change removes, and objects that pods need but no longer find."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -15,22 +15,24 @@ MADE_ANEW = "recreated"
 
 
 def removal_findings(change: Change) -> Iterator[Finding]:
-    """What goes, and which of the workloads that stay miss it."""
+    """Report removed, replaced and recreated objects, and the remaining workloads that need them."""
     for pair in pairs(change):
         yield from _claims(pair)
     for key in change.touched:
         yield from _required(change, key)
-    successors = {old: new for new, old in change.predecessors.items()}
+    new_keys = {old: new for new, old in change.predecessors.items()}
     for key in filter(change.edits.removes, change.edits):
-        if key in successors:
-            if not key[0] == successors[key][0] == "Job":  # each run of a Job needs another name
-                yield _replaced(change, key, successors[key])
+        if key in new_keys:
+            if not key[0] == new_keys[key][0] == "Job":  # each run of a Job needs a new name
+                yield _replaced(change, key, new_keys[key])
         elif key in change.old.workloads and key not in change.new.workloads:
             pods = counted(len(change.old.pods[key]), "pod")
             yield _removed(key, pods, f"the {key[0]} is removed, with {pods}")
-        elif key[0] == "Service" and all(one.key != name_of(key) for one in change.new.state.cluster.services):
+        elif key[0] == "Service" and all(service.key != name_of(key) for service in change.new.state.cluster.services):
             yield _removed(key, "a Service", "the Service is removed")
-        elif key[0] == "Namespace" and (names := sorted(one.name for one in change.new.in_namespace.get(key[2], ()))):
+        elif key[0] == "Namespace" and (
+            names := sorted(owner.name for owner in change.new.in_namespace.get(key[2], ()))
+        ):
             text = f"the Namespace is removed, so pruning deletes {listed(names, 3)}"
             yield replace(_removed(key, counted(len(names), "workload"), text, ERROR), effect=Verdict.PERMANENT_OUTAGE)
     for key, tool in remade_objects(change.sides.old.objects, change.sides.new.objects):
@@ -58,20 +60,26 @@ def _removed(key: Key, before: str, text: str, severity: str = WARNING) -> Findi
     )
 
 
-def _replaced(change: Change, key: Key, successor: Key) -> Finding:
-    """The claims of a StatefulSet have its name in theirs."""
+def _replaced(change: Change, key: Key, replacement: Key) -> Finding:
+    """Report that *replacement* replaces the workload *key*.
+
+    A renamed StatefulSet starts with empty volumes, because its name is part of its PVC names.
+    """
     loses_data = bool(change.old.workloads[key].workload.claim_templates)
-    summary = f"{successor[0]} {name_of(successor)} replaces {key[0]} {name_of(key)}"
+    summary = f"{replacement[0]} {name_of(replacement)} replaces {key[0]} {name_of(key)}"
     text = f"replaces {key[0]} {key[2]}{' and starts with empty volumes' if loses_data else ''}"
-    finding = _removed(successor, f"{key[0]} {key[2]}", text, ERROR if loses_data else WARNING)
+    finding = _removed(replacement, f"{key[0]} {key[2]}", text, ERROR if loses_data else WARNING)
     finding = replace(finding, fix=f"Confirm that nothing still refers to {name_of(key)}")
     if loses_data:
         finding = replace(finding, effect=Verdict.DATA_LOSS, fix=f"Keep the name {key[2]}, or migrate its PVCs first")
-    return replace(finding, after=f"{successor[0]} {successor[2]}", summary=summary, path=("metadata", "name"))
+    return replace(finding, after=f"{replacement[0]} {replacement[2]}", summary=summary, path=("metadata", "name"))
 
 
 def _claims(pair: Pair) -> Iterator[Finding]:
-    """A claim that is being deleted keeps new pods from any node (PreFilter of the scheduler's VolumeBinding)."""
+    """Report removed PVCs that the workload still mounts.
+
+    A PVC that is being deleted keeps new pods Pending (PreFilter of the scheduler's VolumeBinding plugin).
+    """
     for key in (("PersistentVolumeClaim", pair.key[1], name) for name in pair.templates[1].lasting_claims):
         if pair.change.edits.removes(key):
             text = "new pods stay Pending"
@@ -81,9 +89,10 @@ def _claims(pair: Pair) -> Iterator[Finding]:
 
 
 def _required(change: Change, key: Key) -> Iterator[Finding]:
-    """ServiceAccounts, ConfigMaps, Secrets and keys of these that the pods of a workload newly lack.
+    """Report ServiceAccounts, ConfigMaps, Secrets and keys that the pods of a workload newly lack.
 
-    An object that the input never had may exist, and a Secret may come from elsewhere from now on.
+    An object that was never in the input may still exist, and a Secret may now be managed elsewhere, so those are no
+    errors.
     """
     template, old = change.new.workloads[key].workload.template, change.old.workloads.get(change.old_key(key))
     lacking = dict.fromkeys(lacking_objects(change.new.state.cluster, template))
@@ -96,9 +105,9 @@ def _required(change: Change, key: Key) -> Iterator[Finding]:
             continue
         what = f"{f'key {required.key} of ' if required.key else ''}{required.kind} {required.name}"
         is_error = is_sure and not is_secret
-        fate = ("are rejected" if required.kind == ACCOUNT else "do not start") + (
-            "" if is_error else " unless it is created elsewhere"
-        )
+        fate = "are rejected" if required.kind == ACCOUNT else "do not start"
+        if not is_error:
+            fate += " unless it is created elsewhere"
         text = f"new pods {fate} ({what} is {'removed' if is_removed else 'not in the input'})"
         yield Finding(
             object=name_of(key),

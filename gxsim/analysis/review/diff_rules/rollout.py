@@ -1,4 +1,4 @@
-"""Findings on the way to the changed cluster, as far as a restart of the same pods would have gone better."""
+"""Report what goes wrong while a change rolls out, beyond what a plain restart of the same pods would cause."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -27,23 +27,30 @@ TIMING_NOISE_S = 5.0  # assumed difference in downtime between two runs of the s
 
 
 def rollout_findings(change: Change, known: Sequence[Finding] = ()) -> Iterator[Finding]:
-    """What is refused, gets stuck or has no endpoint while the change is rolled out, or the next one is.
+    """Report rejected updates, stalled rollouts, outages and blocked drains during this rollout or the next.
 
-    That the pods of a CronJob do not get ready is left out where a *known* finding says why.
+    Unready pods are left out if a *known* finding on Pod Security, or on a CronJob's quota or nodes, explains them.
     """
     yield from _stuck_anyway(change)
     if change.is_restart:
         return
-    said = {
+    explained = {
         key
-        for one in known
-        if one.rule in ("pinned", "quota") and one.after in ("none", "refused")
-        for key in one.workloads
+        for finding in known
+        if finding.rule in ("pinned", "quota") and finding.after in ("none", "refused")
+        for key in finding.workloads
     }
     yield from (rejection_finding(key, update) for key, update in change.refused.items())
-    insecure = {key for one in known if one.rule == "pod-security" and one.after == "refused" for key in one.workloads}
-    unready = (one for one in _unready(change) if one.workloads[0] not in insecure)
-    yield from (one for one in unready if one.workloads[0][0] != "CronJob" or one.workloads[0] not in said)
+    insecure = {
+        key
+        for finding in known
+        if finding.rule == "pod-security" and finding.after == "refused"
+        for key in finding.workloads
+    }
+    unready = (finding for finding in _unready(change) if finding.workloads[0] not in insecure)
+    yield from (
+        finding for finding in unready if finding.workloads[0][0] != "CronJob" or finding.workloads[0] not in explained
+    )
     for rule in (_interrupted, _lesser, _drains, _stopped, _other_schedulers, surge_findings):
         yield from rule(change)
 
@@ -66,17 +73,20 @@ def _finding(
 
 
 def _stuck_anyway(change: Change) -> Iterator[Finding]:
-    """Rollouts that get stuck like a restart: a warning where nodes lack their images, an error if more nodes do."""
-    anyway = {row["workload"]: row["unready"] for row in change.restart.unready}
+    """Report rollouts that stall just as a restart would, where nodes lack their images.
+
+    It is an error if more nodes lack them than before, and otherwise a warning.
+    """
+    baseline = {row["workload"]: row["unready"] for row in change.restart.unready}
     for row in change.rollout.unready:
-        if row["stuck"] and row["workload"] in anyway and row["unready"] <= anyway[row["workload"]]:
+        if row["stuck"] and row["workload"] in baseline and row["unready"] <= baseline[row["workload"]]:
             key, why = key_of(row["workload"]), row["why"]
             old, new = (_nodes_with_images(side, key) for side in (change.old, change.new))
             if new < old.intersection(change.new.state.node_index):
                 text, summary = "the rollout stalls", f"the rollout of {name_of(key)} stalls"
                 yield _finding(key, "not-ready", ERROR, ("stuck", "no image"), text, summary, why)
                 continue
-            if len(new) == len(change.new.state.nodes):  # no image holds it: the verdict tells of such restarts
+            if len(new) == len(change.new.state.nodes):  # not caused by an image; the verdict covers such restarts
                 continue
             text = "the change will not roll out, because any restart stalls"
             yield _finding(
@@ -85,39 +95,38 @@ def _stuck_anyway(change: Change) -> Iterator[Finding]:
 
 
 def _nodes_with_images(side: Side, key: Key) -> set[str]:
-    """The nodes that have or can pull all images of the workload *key*."""
+    """Return the names of the nodes that have or can pull all images of the workload *key*."""
     state, template = side.state, side.workloads[key].workload.template
     images = state.records.take(Images)
     return {node.name for row, node in enumerate(state.nodes) if not images.unpullable(state, template, row)}
 
 
 def _unready(change: Change) -> Iterator[Finding]:
-    anyway = {row["workload"]: row for row in change.restart.unready}
+    """Report workloads with more unready pods after the rollout than after a restart or before the change."""
+    baseline = {row["workload"]: row for row in change.restart.unready}
     state = change.old.state
     pending = (state.pod_active & (state.pod_node == PENDING)).nonzero()[0].tolist()
     waiting = Counter(workload_of(state, pod) for pod in pending)
     for row in change.rollout.unready:
-        key, old = key_of(row["workload"]), anyway.get(row["workload"])
+        key, old = key_of(row["workload"]), baseline.get(row["workload"])
         if (old and row["unready"] <= old["unready"]) or (
             not row["stuck"] and 0 < row["unready"] <= waiting[name_of(key)]
         ):
             continue
-        count, had = row["unready"], 0 if row["stuck"] else waiting[name_of(key)]
-        new = "new " * (change.rollout.rolled_out and not had)
-        pods = (
-            f"{counted(count, f'{new}pod')} {'does' if count == 1 else 'do'} not become Ready"
-            if count
-            else "new pods are rejected"
-        )
+        count, pending_before = row["unready"], 0 if row["stuck"] else waiting[name_of(key)]
+        noun = "new pod" if change.rollout.rolled_out and not pending_before else "pod"
+        pods = "new pods are rejected"
+        if count:
+            pods = f"{counted(count, noun)} {'does' if count == 1 else 'do'} not become Ready"
         text = f"the rollout stalls: {pods}" if row["stuck"] else pods
-        if had:
-            text += f" (was {had})"
+        if pending_before:
+            text += f" (was {pending_before})"
         summary = f"the rollout of {name_of(key)} stalls" if row["stuck"] else f"{name_of(key)}: {pods}"
         yield _finding(
             key,
             "not-ready",
             ERROR,
-            (str(old["unready"] if old else had), str(count or "refused")),
+            (str(old["unready"] if old else pending_before), str(count or "refused")),
             text,
             summary,
             row["why"],
@@ -126,51 +135,53 @@ def _unready(change: Change) -> Iterator[Finding]:
 
 def _interrupted(change: Change) -> Iterator[Finding]:
     """Yield the outages that last longer than in a plain restart of the same pods."""
-    restart_s = {gap.vertex: gap.downtime_s for gap in change.restart.interruptions}
-    baseline_s = {gap.vertex: gap.downtime_s for gap in change.rollout.baseline_interruptions} | restart_s
+    restart_s = {outage.vertex: outage.downtime_s for outage in change.restart.interruptions}
+    baseline_s = {outage.vertex: outage.downtime_s for outage in change.rollout.baseline_interruptions} | restart_s
     services = {service.key: service for service in change.old.state.cluster.services}
-    for gap in change.rollout.interruptions:
-        if gap.vertex in restart_s and gap.downtime_s <= restart_s[gap.vertex] + TIMING_NOISE_S:
+    for outage in change.rollout.interruptions:
+        if outage.vertex in restart_s and outage.downtime_s <= restart_s[outage.vertex] + TIMING_NOISE_S:
             continue
-        before = human_duration(baseline_s[gap.vertex]) if gap.vertex in baseline_s else ""
-        when = " in a restart" if gap.vertex in restart_s else ""
-        pods = selected(change.old.state, services[gap.name]).nonzero()[0].tolist() if gap.name in services else []
-        text = _describe(gap)
+        before = human_duration(baseline_s[outage.vertex]) if outage.vertex in baseline_s else ""
+        when = " in a restart" if outage.vertex in restart_s else ""
+        pods = (
+            selected(change.old.state, services[outage.name]).nonzero()[0].tolist() if outage.name in services else []
+        )
+        text = _describe(outage)
         yield Finding(
-            object=gap.name,
-            rule="no-endpoint" if gap.vertex.kind == SERVICE else "drain",
+            object=outage.name,
+            rule="no-endpoint" if outage.vertex.kind == SERVICE else "drain",
             severity=ERROR,
             before=before or "none",
-            after="permanent" if gap.downtime_s == inf else human_duration(gap.downtime_s),
+            after="permanent" if outage.downtime_s == inf else human_duration(outage.downtime_s),
             message=f"{text} (was {before}{when})" if before else text,
-            summary=f"{gap.name} {text}",
-            fix=f"Keep a ready pod behind {gap.name} throughout the change"
-            if gap.is_direct
-            else f"Keep the dependencies of {gap.name} available",
-            cause=key_of(f"Service {gap.name}"),
+            summary=f"{outage.name} {text}",
+            fix=f"Keep a ready pod behind {outage.name} throughout the change"
+            if outage.is_direct
+            else f"Keep the dependencies of {outage.name} available",
+            cause=key_of(f"Service {outage.name}"),
             workloads=change.old.workloads_of(pods),
-            weight=gap.downtime_s if gap.is_direct else 0.0,
-            effect=Verdict.PERMANENT_OUTAGE if gap.is_permanent else Verdict.OUTAGE,
+            weight=outage.downtime_s if outage.is_direct else 0.0,
+            effect=Verdict.PERMANENT_OUTAGE if outage.is_permanent else Verdict.OUTAGE,
         )
 
 
-def _describe(gap: Interruption) -> str:
-    missing = "goes down" if gap.vertex.kind == SERVICE else "loses quorum"
-    if gap.is_permanent:
-        return f"{missing} permanently" if gap.is_direct else "loses a dependency permanently"
-    problem = missing if gap.is_direct else "loses a dependency"
-    if gap.observed_s is None:
+def _describe(outage: Interruption) -> str:
+    missing = "goes down" if outage.vertex.kind == SERVICE else "loses quorum"
+    if outage.is_permanent:
+        return f"{missing} permanently" if outage.is_direct else "loses a dependency permanently"
+    problem = missing if outage.is_direct else "loses a dependency"
+    if outage.observed_s is None:
         return f"{problem} until a later change"
-    phase = "while nodes are drained" if gap.ends_with_drain else "during the rollout"
-    return f"{problem} for {human_duration(gap.observed_s)} {phase}"
+    phase = "while nodes are drained" if outage.ends_with_drain else "during the rollout"
+    return f"{problem} for {human_duration(outage.observed_s)} {phase}"
 
 
 def _lesser(change: Change) -> Iterator[Finding]:
-    """Preempted pods, and rollouts that are held back."""
-    anyway = {row["workload"]: row["pods"] for row in change.restart.preempted}
-    for row in (row for row in change.rollout.preempted if row["pods"] > anyway.get(row["workload"], 0)):
+    """Warn of preempted pods, and of rollouts that do not reach all pods."""
+    baseline = {row["workload"]: row["pods"] for row in change.restart.preempted}
+    for row in (row for row in change.rollout.preempted if row["pods"] > baseline.get(row["workload"], 0)):
         key, text = key_of(row["workload"]), f"{counted(row['pods'], 'pod')} preempted"
-        states = str(anyway.get(row["workload"], 0)), str(row["pods"])
+        states = str(baseline.get(row["workload"], 0)), str(row["pods"])
         yield _finding(key, "preempted", WARNING, states, text, f"{name_of(key)}: {text}")
     held = {row["workload"] for row in change.restart.held}
     for row in (row for row in change.rollout.held if row["workload"] not in held):
@@ -183,7 +194,7 @@ def _edited(change: Change) -> Iterator[Pair]:
 
 
 def _stopped(change: Change) -> Iterator[Finding]:
-    """Workloads that are paused or suspended now."""
+    """Warn of workloads that the change pauses or suspends."""
     held = {key_of(row["workload"]) for row in change.rollout.held}
     for pair in _edited(change):
         old, new = pair.old.workload, pair.new.workload
@@ -198,7 +209,7 @@ def _stopped(change: Change) -> Iterator[Finding]:
 
 
 def _other_schedulers(change: Change) -> Iterator[Finding]:
-    """Pods that name a scheduler of which the input shows nothing."""
+    """Warn of pods that newly name a scheduler for which the input shows no evidence."""
     profile = change.sides.new.profile
     known = {profile.scheduler_name, *profile.other_names, FARGATE_SCHEDULER}
     for pair in _edited(change):
@@ -210,12 +221,12 @@ def _other_schedulers(change: Change) -> Iterator[Finding]:
 
 
 def _has_placed(change: Change, scheduler: str) -> bool:
-    """Whether the input shows a pod of that *scheduler* on a node."""
+    """Return True if the input has a running pod that *scheduler* placed."""
     return any(pod.node_name and pod.template.scheduler_name == scheduler for pod in change.sides.old.cluster.pods)
 
 
 def _drains(change: Change) -> Iterator[Finding]:
-    """The nodes that go, and what keeps them from being drained."""
+    """Report each removed node, and the worst obstacle to draining it."""
     verdicts = {obstacle: verdict for step in change.rollout.removals for obstacle, verdict in step.obstacles.items()}
     ordered = sorted(verdicts, key=lambda obstacle: (obstacle.node, -verdicts[obstacle]))
     for name, (worst, *others) in groupby(ordered, lambda obstacle: obstacle.node):

@@ -1,4 +1,4 @@
-"""Findings on the way from a route to a pod: backends of routes, what gives a Service endpoints, and target ports."""
+"""Report changes that break the way from a route to a pod: backends, Service endpoints and targetPorts."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -22,16 +22,16 @@ from gxsim.model.k8s.target_ports import declares, port_text, undeclared_ports
 
 
 def service_findings(change: Change) -> Iterator[Finding]:
-    """Where requests no longer get to pods, though all of these may be ready."""
+    """Report Services and routes whose requests no longer reach pods, even though the pods may be Ready."""
     namespaces = {key[1] for key in change.edits}
     old, new = (index_services(side) for side in (change.old, change.new))
-    written = find_written_endpoints(change.sides.old), find_written_endpoints(change.sides.new)
-    said = {gap.name for gap in change.rollout.interrupted}
+    manual_endpoints = find_written_endpoints(change.sides.old), find_written_endpoints(change.sides.new)
+    reported = {gap.name for gap in change.rollout.interrupted}
     for key in (key for key in new if key in old and key[1] in namespaces and key not in change.refused):
         if new[key].selector is not None and new[key].type != EXTERNAL_NAME:
             yield from _target_ports(change, key, old[key], new[key])
-        elif name_of(key) not in said:
-            yield from _unserved(change, key, (old[key], new[key]), written)
+        elif name_of(key) not in reported:
+            yield from _unserved(change, key, (old[key], new[key]), manual_endpoints)
     for key in (key for key in new if key[1] in namespaces and key not in change.refused):
         yield from _new_target_ports(change, key, old.get(key), new[key])
     if any(key[0] in (SERVICE, *BACKENDS) for key in change.edits):
@@ -40,15 +40,19 @@ def service_findings(change: Change) -> Iterator[Finding]:
 
 def _selected(side: Side, service: Service) -> list[Key]:
     owners = side.in_namespace.get(service.namespace, ())
-    return [one.full_key for one in owners if service.selects(one.workload.template)]
+    return [owner.full_key for owner in owners if service.selects(owner.workload.template)]
 
 
 def _unserved(
-    change: Change, key: Key, services: tuple[Service, Service], written: tuple[Mapping[Key, Key], Mapping[Key, Key]]
+    change: Change,
+    key: Key,
+    services: tuple[Service, Service],
+    manual_endpoints: tuple[Mapping[Key, Key], Mapping[Key, Key]],
 ) -> Iterator[Finding]:
-    """Kubernetes writes no endpoints without a selector, nor for an ExternalName.
+    """Report a Service that loses its endpoints. *services* and *manual_endpoints* are (old, new) pairs.
 
-    Source: syncService in kubernetes pkg/controller/endpointslice/endpointslice_controller.go.
+    Kubernetes creates no endpoints without a selector, or for an ExternalName. Source: syncService in kubernetes
+    pkg/controller/endpointslice/endpointslice_controller.go.
     """
     old, new = services
     if old.type == EXTERNAL_NAME:
@@ -59,14 +63,14 @@ def _unserved(
         staying = _selected(change.new, old)
         severity = ERROR if staying else WARNING
         text = f"{what} ({EXTERNAL_NAME})" + (f", so {name_of(staying[0])} gets no traffic" if staying else "")
-    elif key in written[1]:
+    elif key in manual_endpoints[1]:
         return
     elif old.selector is not None:
         path, what = ("spec", "selector"), "left without a selector"
         text = "the selector is removed, and no manifest defines endpoints"
-    elif key in written[0]:
+    elif key in manual_endpoints[0]:
         cause, what, text = (
-            written[0][key],
+            manual_endpoints[0][key],
             "left without endpoints",
             "its endpoints are removed, and it has no selector",
         )
@@ -95,15 +99,20 @@ def _is_same_port(old: ServicePort, new: ServicePort) -> bool:
 
 
 def _target_ports(change: Change, key: Key, old: Service, new: Service) -> Iterator[Finding]:
-    """A process may listen on a port that its container does not declare, so that this is a warning."""
+    """Warn of an existing targetPort that is no longer a containerPort. The pods may still listen on it."""
     ports = [(index, port) for index, port in enumerate(new.ports) if isinstance(port.target_port, int)]
     workloads = _selected(change.new, new) if ports else []
     for index, port in ports if workloads else ():
-        alike = sorted((one for one in old.ports if _is_same_port(one, port)), key=lambda one: one.name != port.name)
-        if not alike or _declares(change.new, workloads, port):
+        old_ports = sorted(
+            (service_port for service_port in old.ports if _is_same_port(service_port, port)),
+            key=lambda service_port: service_port.name != port.name,
+        )
+        if not old_ports or _declares(change.new, workloads, port):
             continue
-        if _declares(change.old, _selected(change.old, old), alike[0]):
-            before, after = (port_text(one.target_port, one.protocol) for one in (alike[0], port))
+        if _declares(change.old, _selected(change.old, old), old_ports[0]):
+            before, after = (
+                port_text(service_port.target_port, service_port.protocol) for service_port in (old_ports[0], port)
+            )
             is_edited = before != after
             what = f"targetPort {after} is not a containerPort of {name_of(workloads[0])}"
             yield Finding(
@@ -120,44 +129,53 @@ def _target_ports(change: Change, key: Key, old: Service, new: Service) -> Itera
 
 
 def _new_target_ports(change: Change, key: Key, old: Service | None, new: Service) -> Iterator[Finding]:
-    """The same for a port that the Service did not have, or that led to no pod."""
+    """Warn of an undeclared targetPort that is new, or that selected no pod before."""
     before = old.ports if old and _selected(change.old, old) else ()
     workloads = _selected(change.new, new)
-    for one in undeclared_ports(new, [change.new.workloads[own].workload.template for own in workloads]):
-        if not any(_is_same_port(port, one.port) for port in before):
+    for undeclared in undeclared_ports(
+        new, [change.new.workloads[workload].workload.template for workload in workloads]
+    ):
+        if not any(_is_same_port(port, undeclared.port) for port in before):
             is_edited = old is None or old.ports != new.ports
             yield Finding(
                 object=name_of(key),
                 rule="no-endpoint",
                 severity=WARNING,
                 before="",
-                after=f"no containerPort {port_text(one.port.target_port, one.port.protocol)}",
-                message=f"requests to port {one.port.port} likely fail (it {one.what})",
-                summary=f"Service {name_of(key)} {one.what}",
+                after=f"no containerPort {port_text(undeclared.port.target_port, undeclared.port.protocol)}",
+                message=f"requests to port {undeclared.port.port} likely fail (it {undeclared.what})",
+                summary=f"Service {name_of(key)} {undeclared.what}",
                 cause=key if is_edited else change.edits.first((*workloads, key)),
-                path=("spec", "ports", one.position) if is_edited else (),
+                path=("spec", "ports", undeclared.position) if is_edited else (),
             )
 
 
 def _routes(change: Change, old: Services, new: Services) -> Iterator[Finding]:
-    """A Service that the input never had may exist: naming it is an error only in place of one that the input has."""
+    """Report backends that newly fail to resolve, and the removal of the last route to a Service.
+
+    A Service that was never in the input may exist. Naming it is an error only if it replaces one that the input has.
+    """
     before, after = find_links(change.sides.old), find_links(change.sides.new)
-    elsewhere = {link.service for link in before if link.service not in old}
-    dropped = [link for link in before if link not in after and is_resolved(link, old)]
-    replacing = {link.route[::2] for link in dropped}  # by kind and name, as the namespace may be what changes
-    for link, path in after.items():
-        was_broken = link in before and not is_resolved(link, old)
-        if was_broken or is_resolved(link, new) or link.route in change.refused:
+    elsewhere = {backend.service for backend in before if backend.service not in old}
+    dropped = [backend for backend in before if backend not in after and is_resolved(backend, old)]
+    replacing = {backend.route[::2] for backend in dropped}  # by kind and name, as the namespace may be what changes
+    for backend, path in after.items():
+        was_broken = backend in before and not is_resolved(backend, old)
+        if was_broken or is_resolved(backend, new) or backend.route in change.refused:
             continue
-        is_sure = link.service in new or link.service in old
-        if not is_sure and link.service in elsewhere:
+        is_sure = backend.service in new or backend.service in old
+        if not is_sure and backend.service in elsewhere:
             continue
-        finding = broken_route_finding(link, path, new, absence="is removed" if link.service in old else "")
-        if link.route[::2] in replacing:
+        finding = broken_route_finding(backend, path, new, absence="is removed" if backend.service in old else "")
+        if backend.route[::2] in replacing:
             finding = replace(finding, severity=ERROR)
-        yield replace(finding, cause=link.service, path=("spec", "ports")) if link in before else finding
-    routed = {link.service for link in after}
-    unrouted = {link.route: link.service for link in dropped if link.service in new and link.service not in routed}
+        yield replace(finding, cause=backend.service, path=("spec", "ports")) if backend in before else finding
+    routed = {backend.service for backend in after}
+    unrouted = {
+        backend.route: backend.service
+        for backend in dropped
+        if backend.service in new and backend.service not in routed
+    }
     for route in filter(change.edits.removes, unrouted):
         yield Finding(
             object=name_of(route),

@@ -1,4 +1,8 @@
-"""Errors that ``check`` finds after a change of the Model or of nodes, which replaces no pod, and not before it."""
+"""Report images that become unavailable through a change of the Model or the nodes.
+
+Such a change replaces no pod, so the rollout does not reveal it. The image rule of ``check`` runs on both sides
+instead.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -13,20 +17,25 @@ from gxsim.loader.case import Case
 
 
 def standing_findings(change: Change, known: Sequence[Finding]) -> Iterator[Finding]:
-    """The workloads whose nodes no longer have or get their images, unless a *known* error says that they fail."""
+    """Report workloads whose nodes newly lack their images, unless a *known* error already covers them."""
     sides = change.sides
     images = Images(local=sides.new.model.local_images)
     is_edited = sides.old.model.local_images != images.local or any(key[0] == "Node" for key in change.edits)
     if not (is_edited and any(map(images.never_pulled, change.new.state.templates))):
         return
-    said = {key for one in known if (one.rule, one.severity) == ("not-ready", ERROR) for key in one.workloads}
-    if errors := [one for one in _errors(sides.new, change) if said.isdisjoint(one.workloads)]:
-        before = {one.workloads for one in _errors(sides.old, change)}
-        yield from (_located(one, change) for one in errors if one.workloads not in before)
+    reported = {
+        key
+        for finding in known
+        if (finding.rule, finding.severity) == ("not-ready", ERROR)
+        for key in finding.workloads
+    }
+    if errors := [finding for finding in _errors(sides.new, change) if reported.isdisjoint(finding.workloads)]:
+        before = {finding.workloads for finding in _errors(sides.old, change)}
+        yield from (_located(finding, change) for finding in errors if finding.workloads not in before)
 
 
 def _located(finding: Finding, change: Change) -> Finding:
-    """*finding* at the containers of its workload, with the file named as in other findings of a change."""
+    """Locate *finding* at its workload's containers, naming the file as other ``diff`` findings do."""
     for document in reversed(change.sides.new.objects):
         if document.identity and document.identity[1:] == finding.cause:
             file, line = change.sides.locate(document, finding.path)
@@ -35,7 +44,7 @@ def _located(finding: Finding, change: Change) -> Finding:
 
 
 def _errors(case: Case, change: Change) -> list[Finding]:
-    """Those of one side by itself; without nodes it has those of the other."""
+    """Run the image rule on one side alone. A side without nodes uses those of the old cluster."""
     nodes = case.cluster.nodes or change.old.state.cluster.nodes
     inspection = Inspection(place_case(replace(case, cluster=replace(case.cluster, nodes=nodes))), case.objects)
-    return [one for one in image_findings(inspection) if one.severity == ERROR]
+    return [finding for finding in image_findings(inspection) if finding.severity == ERROR]

@@ -1,4 +1,4 @@
-"""Workloads that find no room after the loss of their node, and did before a change that need not touch them."""
+"""Find workloads that can no longer be rescheduled after a node failure, even if the change does not edit them."""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection
@@ -13,9 +13,10 @@ from gxsim.kube.state import PODS
 
 
 def newly_stranded(old: Side, new: Side, crowded: Collection[str]) -> dict[str, set[Key]]:
-    """By the name of a node, the workloads of which its loss leaves half or more Pending in *new* and not in *old*.
+    """Map each node name to the workloads that its failure strands on the *new* side but not on the *old*.
 
-    The scheduler is asked about the nodes that are known to be *crowded*, and those whose pods have the fewest places.
+    A workload is stranded if at least half of its pods stay Pending. Only the *crowded* nodes and those whose pods have
+    the fewest alternatives are tested.
     """
     stranded = {}
     for node in dict.fromkeys([*_tight_nodes(old, new)[:MOST_LOSSES], *crowded]):
@@ -25,6 +26,7 @@ def newly_stranded(old: Side, new: Side, crowded: Collection[str]) -> dict[str, 
 
 
 def _stranded(side: Side, node: str) -> set[Key]:
+    """Return the workloads of which at least half the pods stay Pending if *node* fails."""
     if node not in side.state.node_index:
         return set()
     pending = side.pending_without((side.state.node_index[node],))
@@ -32,18 +34,22 @@ def _stranded(side: Side, node: str) -> set[Key]:
 
 
 def _tight_nodes(old: Side, new: Side) -> list[str]:
-    """Nodes with half of a workload that has fewer places elsewhere than before, and than the node has pods."""
+    """List the nodes whose failure is most likely to strand a workload, tightest first.
+
+    Such a node has at least half of a workload that has fewer free slots than before, and fewer on other nodes than
+    this node has pods.
+    """
     state, before, after = new.state, Places(old.state), Places(new.state)
     fewest, pods_on = defaultdict[int, float](lambda: np.inf), state.requested[:, PODS].tolist()
-    most_pods = max(pods_on, default=0)
+    max_pods = max(pods_on, default=0)
     for key, pods in new.pods.items():
         if not pods or key[0] == "DaemonSet":
             continue
         template = state.templates[state.pod_template[pods[-1]]]
-        places, total = after.of(template)
-        if total - places.max() >= most_pods or total >= before.of(template)[1]:
+        slots, total = after.of(template)
+        if total - slots.max() >= max_pods or total >= before.of(template)[1]:
             continue
         for node, count in Counter(state.pod_node[pods].tolist()).items():
-            if 2 * count >= len(pods) and total - places[node] < pods_on[node]:
-                fewest[node] = min(fewest[node], (total - places[node]) / count)
+            if 2 * count >= len(pods) and total - slots[node] < pods_on[node]:
+                fewest[node] = min(fewest[node], (total - slots[node]) / count)
     return [state.nodes[node].name for node in sorted(fewest, key=lambda node: (fewest[node], node))]

@@ -1,4 +1,4 @@
-"""Findings about the next rollout: it may take no pod down, and no node takes one more."""
+"""Report Deployments whose next rollout would stall, because it must surge and no node fits another pod."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -6,23 +6,22 @@ from dataclasses import replace
 from gxsim.analysis.headroom.free_capacity import is_plain
 from gxsim.analysis.placement.unschedulable import new_node
 from gxsim.analysis.review.base.change import Change
-from gxsim.analysis.review.base.next_pod import FEW_NODES, Surges, describe_stuck_rollout
-from gxsim.analysis.review.base.rollout_limits import rollout_bounds
+from gxsim.analysis.review.base.next_pod import FEW_NODES, Surges, describe_stuck_rollout, rollout_bounds
 from gxsim.analysis.review.diff_rules.workload import Pair
 from gxsim.analysis.review.findings import CLUSTER, ERROR, WARNING, Finding, Key, key_of, name_of
 from gxsim.util.units import listed
 
-MOST_NAMED = 3  # more workloads whose room others take share one finding
+MOST_NAMED = 3  # if more unedited workloads stall, they share one finding
 
 
 def surge_findings(change: Change) -> Iterator[Finding]:
-    """The Deployments whose next rollout gets stuck for lack of a node, and would not have before."""
+    """Report the Deployments whose next rollout stalls for lack of capacity, and did not before the change."""
     if change.is_restart:
         return
     old, new, restarted = Surges(change.old), Surges(change.new), Surges(change.restarted)
-    unready = {key_of(row["workload"]) for row in change.rollout.unready}  # which is said of this rollout
-    asked = (key for key in change.new.workloads if new.is_needed(key) and _may_be_stuck(change, old, new, key))
-    stuck = [key for key in asked if key not in unready and new.is_stuck(key)]
+    unready = {key_of(row["workload"]) for row in change.rollout.unready}  # reported by the rollout rule
+    candidates = (key for key in change.new.workloads if new.is_needed(key) and _may_be_stuck(change, old, new, key))
+    stuck = [key for key in candidates if key not in unready and new.is_stuck(key)]
     stuck = [key for key in stuck if not (old.is_stuck(key) or restarted.is_stuck(key))]
     crowded = [key for key in stuck if not (change.has_other_nodes or _is_edited(change, key))]
     shared = set(crowded if crowded[MOST_NAMED:] else ())
@@ -42,7 +41,7 @@ def surge_findings(change: Change) -> Iterator[Finding]:
 
 
 def _is_edited(change: Change, key: Key) -> bool:
-    """Whether the workload is new, or has other replicas, another strategy or a template that differs in effect."""
+    """Return True if the workload is new, or its replicas, strategy or effective template change."""
     if key not in change.edits or key not in change.old.workloads:
         return key in change.edits
     old, new = ((side.workloads[key].replicas, rollout_bounds(side, key)) for side in (change.old, change.new))
@@ -50,7 +49,7 @@ def _is_edited(change: Change, key: Key) -> bool:
 
 
 def _may_be_stuck(change: Change, old: Surges, new: Surges, key: Key) -> bool:
-    """Whether the scheduler has to be asked; in a large cluster that is so for few workloads."""
+    """Return True if the scheduler must be asked about *key*. In a large cluster, few workloads need that."""
     if key in change.edits or key not in change.old.workloads:
         return True
     nodes = new.nodes_with_room(key)
@@ -60,11 +59,14 @@ def _may_be_stuck(change: Change, old: Surges, new: Surges, key: Key) -> bool:
 
 
 def _finding(change: Change, key: Key) -> Finding:
-    """An error where the nodes or the workload itself have changed, unless it is new or a node may be added for it."""
+    """Build the finding on one stalled Deployment.
+
+    It is an error if the workload or the nodes are edited, unless the workload is new or an autoscaler may add a node.
+    """
     pair, is_edited = Pair(change, key), _is_edited(change, key)
-    is_helped = bool(new_node(change.new.state, change.new.pods[key][-1]))
-    is_error = (is_edited or change.has_other_nodes) and not pair.is_new and not is_helped
-    text, detail = describe_stuck_rollout(has_node_autoscaler=is_helped)
+    has_node_autoscaler = bool(new_node(change.new.state, change.new.pods[key][-1]))
+    is_error = (is_edited or change.has_other_nodes) and not pair.is_new and not has_node_autoscaler
+    text, detail = describe_stuck_rollout(has_node_autoscaler=has_node_autoscaler)
     finding = pair.finding(
         "strategy", ERROR if is_error else WARNING, ("goes on", "stuck"), text, detail=detail, path=()
     )

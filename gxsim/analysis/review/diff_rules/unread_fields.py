@@ -1,4 +1,4 @@
-"""Which edited fields of pods and Services gxsim does not read, so that it cannot judge them."""
+"""Find edited pod and Service fields that gxsim does not read, and whose effect is therefore unknown."""
 
 import json
 from collections.abc import Iterator
@@ -15,15 +15,15 @@ from gxsim.kube.apiserver.versions import in_current_version
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.loader.objects.objects import READ_ERRORS
 
-# Read from the manifest itself, and not through the structs of the loader.
+# Fields that are read from the raw manifest rather than through the loader's structs.
 READ_ELSEWHERE = ("serviceAccountName", "serviceAccount", "runtimeClassName", "overhead", "resources", "containerPort")
 
 
 def edited_unread_fields(edit: Edit, *, replaces_pods: bool) -> list[str]:
-    """The names of the unread fields that differ in *edit*, apart from defaults and the order of named items.
+    """List the names of the unread fields that differ in *edit*, ignoring defaults and the order of named items.
 
-    A live object has fields that its manifest lacks, and a snapshot omits others. So a manifest is compared with a live
-    object only if it *replaces_pods*, and only in the fields that it sets.
+    A live object has fields that its manifest lacks, and a snapshot omits others. A manifest is therefore compared with
+    a live object only if it *replaces_pods*, and only in the fields that it sets.
     """
     old, new = edit
     if not (old and new) or kind_of(new.value) is None:
@@ -33,20 +33,24 @@ def edited_unread_fields(edit: Edit, *, replaces_pods: bool) -> list[str]:
         return []
     if at_path(new.value, ("metadata", "ownerReferences")):  # the edit is that of its owner
         return []
-    with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
-        written = [in_current_version(one.value) for one in (old, new)]
+    with suppress(*READ_ERRORS):  # the loader reports malformed objects
+        written = [in_current_version(document.value) for document in (old, new)]
         differing = partial(_differing, ignores_removed=is_mixed)
         return sorted(differing(*written) & differing(*map(default_fields, written)))
     return []
 
 
 def _differing(old: dict[str, Any], new: dict[str, Any], *, ignores_removed: bool) -> set[str]:
-    """The unread fields that differ; a renamed container is compared with the one that had its place."""
+    """Return the names of the unread fields that differ. A renamed container is matched by its position."""
     place, renamed = pod_spec_path(new["kind"]), dict[str, str]()
     for group in ("containers", "initContainers"):
-        before, after = ([one.get("name") for one in at_path(obj, (*place, group)) or ()] for obj in (old, new))
+        before, after = (
+            [container.get("name") for container in at_path(obj, (*place, group)) or ()] for obj in (old, new)
+        )
         pairs = zip(before, after, strict=False)
-        renamed |= {one: other for one, other in pairs if one not in after and other not in before}
+        renamed |= {
+            old_name: new_name for old_name, new_name in pairs if old_name not in after and new_name not in before
+        }
     fields = {
         ((path[0], renamed[path[1]], *path[2:]) if path[2:] and path[1] in renamed else path, text)
         for path, text in _unread_of(old)
@@ -56,6 +60,7 @@ def _differing(old: dict[str, Any], new: dict[str, Any], *, ignores_removed: boo
 
 
 def _unread_of(obj: dict[str, Any]) -> set[tuple[tuple[str, ...], str]]:
+    """Return (path, JSON text) for each unread field in the pod spec or Service spec of *obj*."""
     is_service = obj["kind"] == "Service"
     if not (path := ("spec",) if is_service else pod_spec_path(obj["kind"])):
         return set()
@@ -68,16 +73,16 @@ def _type_of(struct: type) -> inspect.Type:
     return inspect.type_info(struct)
 
 
-def _unread(value: Any, read: inspect.Type, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], str]]:
-    """The path and the text of each field of *value* that the type *read* lacks."""
-    if isinstance(read, inspect.UnionType):
-        for one in read.types:
-            yield from _unread(value, one, path)
-    elif isinstance(read, inspect.ListType) and isinstance(value, list):
-        for item in value:
-            yield from _unread(item, read.item_type, (*path, str(at_path(item, ("name",)))))
-    elif isinstance(read, inspect.StructType) and isinstance(value, dict):
-        types = {field.encode_name: field.type for field in read.fields}
+def _unread(value: Any, schema: inspect.Type, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], str]]:
+    """Yield (path, JSON text) for each field of *value* that the msgspec type *schema* does not declare."""
+    if isinstance(schema, inspect.UnionType):
+        for variant in schema.types:
+            yield from _unread(value, variant, path)
+    elif isinstance(schema, inspect.ListType) and isinstance(value, list):
+        for element in value:
+            yield from _unread(element, schema.item_type, (*path, str(at_path(element, ("name",)))))
+    elif isinstance(schema, inspect.StructType) and isinstance(value, dict):
+        types = {field.encode_name: field.type for field in schema.fields}
         for name, inner in value.items():
             if name in types:
                 yield from _unread(inner, types[name], (*path, name))

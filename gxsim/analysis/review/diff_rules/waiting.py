@@ -1,4 +1,4 @@
-"""Findings about workloads that run no pod on either side, so that no loss and no rollout shows what an edit does."""
+"""Report edits to workloads that run no pod on either side, so that no simulation can show their effect."""
 
 from collections.abc import Iterator, Sequence
 
@@ -13,14 +13,19 @@ from gxsim.util.units import counted
 
 
 def waiting_findings(change: Change, known: Sequence[Finding]) -> Iterator[Finding]:
-    """Which of them the change concerns, and which get more pods, unless a *known* finding says that."""
-    said = {key for one in known if one.rule == "not-ready" and one.severity == ERROR for key in one.workloads}
+    """Warn that edits to these workloads are unchecked, and report added replicas unless a *known* finding does."""
+    reported = {
+        key
+        for finding in known
+        if finding.rule == "not-ready" and finding.severity == ERROR
+        for key in finding.workloads
+    }
     for key, (status, why) in change.waiting.items():
         if (cause := _cause(change, key)) is None:
             continue
         pair = Pair(change, key)
         old, new = pair.old.replicas, pair.new.replicas
-        if key[0] in WITH_REPLICAS and new > old and key not in said:
+        if key[0] in WITH_REPLICAS and new > old and key not in reported:
             text = f"{counted(new - old, 'more pod')} Pending"
             detail = f"{old} → {new} replicas"
             yield pair.finding("not-ready", ERROR, (str(old), str(new)), text, detail=detail, path=(), cause=cause)
@@ -39,22 +44,22 @@ def waiting_findings(change: Change, known: Sequence[Finding]) -> Iterator[Findi
 
 
 def _cause(change: Change, key: Key) -> Key | None:
-    """The workload *key*, or its Service, budget or autoscaler, if its edit may matter."""
+    """Return the edited object that may affect the workload: itself, or its Service, PDB or HPA; else None."""
     if key in change.edits and not change.is_harmless(key):
         return key
     for other in (*_beside(change.new, key), *_beside(change.old, key)):
-        specs = [one and at_path(one.value, ("spec",)) for one in change.edits.get(other, (None, None))]
+        specs = [document and at_path(document.value, ("spec",)) for document in change.edits.get(other, (None, None))]
         if specs[0] != specs[1]:
             return other
     return None
 
 
 def _beside(side: Side, key: Key) -> Iterator[Key]:
-    """The Services and budgets that select the pods of the workload *key*, and its autoscaler."""
+    """Yield the Services and PDBs that select the pods of the workload *key*, and its HPA."""
     cluster, labels = side.state.cluster, side.workloads[key].workload.template.labels
-    selectors = [("Service", one.namespace, one.name, one.selector) for one in cluster.services]
-    selectors += [(BUDGET, one.namespace, one.name, one.selector) for one in cluster.disruption_budgets]
+    selectors = [("Service", service.namespace, service.name, service.selector) for service in cluster.services]
+    selectors += [(BUDGET, pdb.namespace, pdb.name, pdb.selector) for pdb in cluster.disruption_budgets]
     for kind, namespace, name, selector in selectors:
         if namespace == key[1] and selector is not None and selector.matches(labels):
             yield kind, namespace, name
-    yield from ((AUTOSCALER, key[1], one.name) for one in cluster.autoscalers if one.target == key)
+    yield from ((AUTOSCALER, key[1], hpa.name) for hpa in cluster.autoscalers if hpa.target == key)

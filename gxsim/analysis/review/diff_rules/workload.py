@@ -1,4 +1,4 @@
-"""Findings in the fields of one workload: replicas, strategy, requests, priority, probes, tolerations, claims."""
+"""Report edits that weaken a workload: replicas, update strategy, requests, priority, probes and tolerations."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -6,7 +6,7 @@ from math import inf
 
 from gxsim.analysis.review.base.change import Change, Side
 from gxsim.analysis.review.base.edits import at_path, pod_spec_path
-from gxsim.analysis.review.base.rollout_limits import rollout_bounds, workload_size
+from gxsim.analysis.review.base.next_pod import rollout_bounds, workload_size
 from gxsim.analysis.review.findings import ERROR, WARNING, FieldPath, Finding, Key, name_of
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
 from gxsim.kube.controllers.admission.new_defaults import defaults_of, with_defaults
@@ -24,7 +24,7 @@ RESOURCES = {"cpu": ("CPU", human_cpu), "memory": ("memory", human_bytes)}
 
 
 class Pair:
-    """One workload before and after a *change*; one that ``is_new`` is the same on both sides."""
+    """One workload before and after a *change*. If it ``is_new``, ``old`` is the same object as ``new``."""
 
     def __init__(self, change: Change, key: Key):
         self.change, self.key, self.name = change, key, name_of(key)
@@ -33,12 +33,12 @@ class Pair:
         self.old = change.old.workloads.get(self.old_key, self.new)
         self.sides = (change.old, self.old_key), (change.new, key)
         template, cluster = self.new.workload.template, change.new.state.cluster
-        if cluster.has_new_defaults:  # of LimitRanges and classes, which the next pods get
+        if cluster.has_new_defaults:  # new pods get the defaults of edited LimitRanges and classes
             template = with_defaults(template, template, defaults_of(cluster))
         self.templates = self.old.workload.template, template
 
     def in_pod(self, *path: str | int) -> FieldPath:
-        """The path of a field of its pods' spec."""
+        """Return the full path of a field in the workload's pod spec."""
         return (*pod_spec_path(self.key[0]), *path)
 
     def finding(
@@ -68,48 +68,49 @@ class Pair:
 
 
 def pairs(change: Change) -> Iterator[Pair]:
-    """The workloads that both sides have and that the change may concern."""
+    """Yield the workloads that exist on both sides and that the change may affect."""
     return (Pair(change, key) for key in change.touched if change.old_key(key) in change.old.workloads)
 
 
 def new_jobs(change: Change) -> Iterator[Pair]:
-    """The new CronJobs and suspended Jobs, whose pods no rollout need show."""
+    """Yield the new CronJobs and suspended Jobs, whose pods the rollout may not create."""
     added = (Pair(change, key) for key in change.touched if change.old_key(key) not in change.old.workloads)
     return (pair for pair in added if pair.key[0] == "CronJob" or pair.new.workload.suspend)
 
 
 def workload_findings(change: Change) -> Iterator[Finding]:
-    """What gets weaker in the workloads themselves."""
+    """Apply the rules of this module to each existing workload."""
     for pair in pairs(change):
         for rule in (_replicas, _replicas_beside_autoscaler, _strategy, _requests, _priority, _probes, _toleration):
             yield from rule(pair)
 
 
 def _autoscaler(side: Side, key: Key) -> Autoscaler | None:
-    return next((one for one in side.state.cluster.autoscalers if one.target == key), None)
+    return next((hpa for hpa in side.state.cluster.autoscalers if hpa.target == key), None)
 
 
 def _replicas(pair: Pair) -> Iterator[Finding]:
+    """Report fewer replicas, a lower HPA range or a removed HPA."""
     if pair.key[0] not in WITH_REPLICAS or pair.old_key[0] not in WITH_REPLICAS:
         return
-    scalers = [_autoscaler(*side) for side in pair.sides]
+    hpas = [_autoscaler(*side) for side in pair.sides]
     old, new = (
-        min(one.least, owner.replicas) if one else owner.replicas
-        for one, owner in zip(scalers, (pair.old, pair.new), strict=True)
+        min(hpa.least, owner.replicas) if hpa else owner.replicas
+        for hpa, owner in zip(hpas, (pair.old, pair.new), strict=True)
     )
     if new < old:
-        cause = pair.change.edits.first((AUTOSCALER, pair.key[1], one.name) for one in scalers if one)
-        text = f"{old} → {new} {'minimum replicas' if scalers[1] else 'replicas'}"
+        cause = pair.change.edits.first((AUTOSCALER, pair.key[1], hpa.name) for hpa in hpas if hpa)
+        text = f"{old} → {new} {'minimum replicas' if hpas[1] else 'replicas'}"
         path = ("spec", "minReplicas" if cause else "replicas")
         yield pair.finding(
             "replicas", ERROR if new < 2 else WARNING, (str(old), str(new)), text, path=path, cause=cause
         )
-    elif scalers[0] and scalers[1] and (most := scalers[1].most) < scalers[0].most:
-        states, cause = (str(scalers[0].most), str(most)), (AUTOSCALER, pair.key[1], scalers[1].name)
-        text, path = f"{states[0]} → {most} maximum replicas", ("spec", "maxReplicas")
+    elif hpas[0] and hpas[1] and (max_replicas := hpas[1].most) < hpas[0].most:
+        states, cause = (str(hpas[0].most), str(max_replicas)), (AUTOSCALER, pair.key[1], hpas[1].name)
+        text, path = f"{states[0]} → {max_replicas} maximum replicas", ("spec", "maxReplicas")
         yield pair.finding("replicas", WARNING, states, text, path=path, cause=cause)
-    elif scalers[0] and not scalers[1] and new < scalers[0].most:
-        states, cause = (str(scalers[0].most), str(new)), (AUTOSCALER, pair.key[1], scalers[0].name)
+    elif hpas[0] and not hpas[1] and new < hpas[0].most:
+        states, cause = (str(hpas[0].most), str(new)), (AUTOSCALER, pair.key[1], hpas[0].name)
         how = "is removed" if pair.change.edits.removes(cause) else "no longer scales it"
         text = f"{states[0]} → {new} maximum replicas"
         detail = f"HPA {cause[2]} {how}"
@@ -117,26 +118,29 @@ def _replicas(pair: Pair) -> Iterator[Finding]:
 
 
 def _replicas_beside_autoscaler(pair: Pair) -> Iterator[Finding]:
-    """That each apply scales a workload down, as its manifest gets fewer replicas than its autoscaler keeps.
+    """Warn if the manifest sets fewer replicas than the HPA maintains, so that each apply scales down.
 
     Source: kubernetes.io, "Horizontal Pod Autoscaling", on migrating Deployments and StatefulSets.
     """
-    scaler, edit, path = _autoscaler(*pair.sides[1]), pair.change.edits.get(pair.key), ("spec", "replicas")
-    if scaler and edit and edit.old and edit.new:
+    hpa, edit, path = _autoscaler(*pair.sides[1]), pair.change.edits.get(pair.key), ("spec", "replicas")
+    if hpa and edit and edit.old and edit.new:
         old, new, running = at_path(edit.old.value, path), at_path(edit.new.value, path), pair.new.replicas
         if isinstance(new, int) and 0 < new < min(running, old if isinstance(old, int) else inf):
-            text = f"each apply scales {running} → {new} replicas until HPA {scaler.name} reacts"
+            text = f"each apply scales {running} → {new} replicas until HPA {hpa.name} reacts"
             finding = pair.finding("replicas", WARNING, (str(running), str(new)), text, path=path)
             yield replace(finding, fix=f"Remove spec.replicas from {pair.name}, so that the HPA owns it")
 
 
 def _strategy(pair: Pair) -> Iterator[Finding]:
+    """Report an update strategy that may take more pods down at once than before."""
     replicas = workload_size(pair.change.new, pair.key)
     old, new = (rollout_bounds(*side, replicas)[1] for side in pair.sides)
     if new > old and (pair.old_key[0] == pair.key[0] or new >= replicas):
         workload, is_all = pair.new.workload, new >= replicas
         why = "Recreate" if workload.update_strategy == "Recreate" else f"maxUnavailable {workload.max_unavailable}"
-        pods = "its only pod" if replicas == 1 else f"all {replicas} pods" if is_all else f"{new} of {replicas} pods"
+        pods = f"all {replicas} pods" if is_all else f"{new} of {replicas} pods"
+        if replicas == 1:
+            pods = "its only pod"
         text = f"a rollout may now take {pods} down at once"
         detail = f"{why}; was {old or 'none'}"
         path = ("spec", "strategy" if pair.key[0] == "Deployment" else "updateStrategy")
@@ -147,6 +151,7 @@ def _strategy(pair: Pair) -> Iterator[Finding]:
 
 
 def _requests(pair: Pair) -> Iterator[Finding]:
+    """Report changed resource requests. Removing the CPU or memory request is an error."""
     old, new = (template.requests for template in pair.templates)
     names = [name for name in {**old, **new} if name != "pods" and old.get(name, 0) != new.get(name, 0)]
     if not names:
@@ -155,18 +160,19 @@ def _requests(pair: Pair) -> Iterator[Finding]:
     def amounts(requests: Mapping[str, int]) -> str:
         return listed([_amount(name, requests.get(name, 0)) for name in names])
 
-    gone = [RESOURCES[name][0] for name in names if name in RESOURCES and not new.get(name)]
+    removed = [RESOURCES[name][0] for name in names if name in RESOURCES and not new.get(name)]
     text = f"each pod requests {amounts(new)}"
     detail = f"was {amounts(old)}"
     changed = (
-        one.requests != other.requests for one, other in zip(*(t.containers for t in pair.templates), strict=False)
+        before.requests != after.requests
+        for before, after in zip(*(t.containers for t in pair.templates), strict=False)
     )
     index = next((index for index, differs in enumerate(changed) if differs), None)
     path = pair.in_pod() if index is None else pair.in_pod("containers", index, "resources")
     edits = pair.change.edits
     cause = edits.first((pair.key, *(key for key in edits if key[:2] == ("LimitRange", pair.key[1]))))
     states, path = (amounts(old), amounts(new)), path if cause == pair.key else ()
-    yield pair.finding("requests", ERROR if gone else WARNING, states, text, detail=detail, path=path, cause=cause)
+    yield pair.finding("requests", ERROR if removed else WARNING, states, text, detail=detail, path=path, cause=cause)
 
 
 def _amount(name: str, amount: int) -> str:
@@ -175,29 +181,30 @@ def _amount(name: str, amount: int) -> str:
 
 
 def _is_renamed(pair: Pair) -> bool:
-    """Whether the PriorityClass that the pods name is replaced or removed."""
+    """Return True if the pods named a PriorityClass before, and now name another or none."""
     old, new = (template.priority_class_name for template in pair.templates)
     return old not in ("", new)
 
 
 def _has_unknown_priority(pair: Pair) -> bool:
-    """Whether the input lacks the class of one side; that is for ``reference_rules``."""
-    known = {one.name for side, _ in pair.sides for one in side.state.cluster.priority_classes}
-    return any(one.priority_class_name not in ("", *known, *SYSTEM_PRIORITIES) for one in pair.templates)
+    """Return True if the input lacks the PriorityClass of either side. ``reference`` reports that case."""
+    known = {priority_class.name for side, _ in pair.sides for priority_class in side.state.cluster.priority_classes}
+    return any(template.priority_class_name not in ("", *known, *SYSTEM_PRIORITIES) for template in pair.templates)
 
 
 def _priority(pair: Pair) -> Iterator[Finding]:
+    """Report a lower priority, or the removal of the PriorityClass that the pods name."""
     old, new = pair.templates
-    own = ("PriorityClass", "", new.priority_class_name)
-    if pair.change.edits.removes(own):
+    class_key = ("PriorityClass", "", new.priority_class_name)
+    if pair.change.edits.removes(class_key):
         # Source: admitPod in plugin/pkg/admission/priority/admission.go.
         text = "new pods are rejected"
-        detail = f"PriorityClass {own[2]} is removed"
-        yield pair.finding("priority", ERROR, (own[2], "none"), text, detail=detail, path=(), cause=own)
+        detail = f"PriorityClass {class_key[2]} is removed"
+        yield pair.finding("priority", ERROR, (class_key[2], "none"), text, detail=detail, path=(), cause=class_key)
     elif new.priority < old.priority and not (_is_renamed(pair) and _has_unknown_priority(pair)):
-        classes = [("PriorityClass", "", one.priority_class_name) for one in (new, old)]
-        is_own = pair.key in pair.change.edits and classes[0] != classes[1]
-        cause = None if is_own else pair.change.edits.first(classes)
+        classes = [("PriorityClass", "", template.priority_class_name) for template in (new, old)]
+        is_workload_edit = pair.key in pair.change.edits and classes[0] != classes[1]
+        cause = None if is_workload_edit else pair.change.edits.first(classes)
         path = () if cause else pair.in_pod("priorityClassName")
         text = f"priority {old.priority} → {new.priority}"
         detail = "pods are preempted and evicted sooner"
@@ -211,20 +218,23 @@ def _notices_s(probe: Probe) -> float:
 
 
 def _same_containers(pair: Pair) -> Iterator[tuple[FieldPath, Container, Container]]:
-    """The path of each container and sidecar that both sides have, and the two; a renamed one has kept its place."""
+    """Yield (path, old, new) for each container on both sides. A renamed one is matched by its position."""
     for field, group in (("containers", "containers"), ("init_containers", "initContainers")):
         old, new = (getattr(template, field) for template in pair.templates)
-        by_name, names = {one.name: one for one in old}, {one.name for one in new}
+        by_name, names = {container.name: container for container in old}, {container.name for container in new}
         for index, container in enumerate(new):
-            renamed = next((one for one in old[index : index + 1] if one.name not in names), None)
+            renamed = next((container for container in old[index : index + 1] if container.name not in names), None)
             if before := by_name.get(container.name, renamed):
                 yield pair.in_pod(group, index), before, container
 
 
 def _probes(pair: Pair) -> Iterator[Finding]:
+    """Report probes that are removed, lose their effect or detect failures later."""
     containers = [*_same_containers(pair)]
-    was_idle, is_idle = (idle_liveness_probes(one.manifest.get("spec") or {}) for one in pair.templates)
-    for why in (why for why in is_idle if why not in was_idle):
+    ineffective_before, ineffective_after = (
+        idle_liveness_probes(template.manifest.get("spec") or {}) for template in pair.templates
+    )
+    for why in (why for why in ineffective_after if why not in ineffective_before):
         text = "the livenessProbe no longer has any effect"
         detail = why
         yield pair.finding(
@@ -233,17 +243,18 @@ def _probes(pair: Pair) -> Iterator[Finding]:
     for place, before, container in containers:
         for field, name in PROBES.items():
             old, new = getattr(before, field), getattr(container, field)
-            path, of = (*place, name), f" of {container.name}" if containers[1:] else ""
+            path, suffix = (*place, name), f" of {container.name}" if containers[1:] else ""
             if old and not new:
-                yield pair.finding("probe", ERROR, (name, "none"), f"the {name}{of} is removed", path=path)
+                yield pair.finding("probe", ERROR, (name, "none"), f"the {name}{suffix} is removed", path=path)
             elif old and field != "startup_probe" and _notices_s(new) > _notices_s(old):
                 times = human_duration(_notices_s(old)), human_duration(_notices_s(new))
-                text = f"the {name}{of} detects a failure after {times[1]}"
+                text = f"the {name}{suffix} detects a failure after {times[1]}"
                 detail = f"was {times[0]}"
                 yield pair.finding("probe", WARNING, times, text, detail=detail, path=path)
 
 
 def _toleration(pair: Pair) -> Iterator[Finding]:
+    """Warn if pods tolerate an unreachable node for longer than before."""
     old, new = (toleration_s(template.tolerations, [UNREACHABLE]) for template in pair.templates)
     if new > old and pair.key[0] != "DaemonSet":
         times = human_duration(old), "forever" if new == inf else human_duration(new)

@@ -1,1 +1,1 @@
-"""Load both sides of a change from files, charts or Git. Start with ``sides``."""
+"""Load both sides of a change from files, kustomizations, Helm charts or git. Start with ``sides``."""

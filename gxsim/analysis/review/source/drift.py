@@ -1,4 +1,4 @@
-"""Manifests beside a snapshot that both sides share: where they differ from it, and what a change takes out of it."""
+"""Reconcile manifests with a snapshot that both sides share: report drift, and prune what the change removes."""
 
 import json
 from collections.abc import Iterable, Iterator, Sequence
@@ -20,13 +20,13 @@ from gxsim.loader.scenario_apply_checks import leaves_as_it_is
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note, NoteCode
 from gxsim.model.k8s.cluster import REPLACING_PODS
 
-# What is missed in the manifests where a namespace of theirs has it; the cluster makes most other kinds by itself.
+# Kinds that count as drift if only the snapshot has them. The cluster creates most other kinds by itself.
 WRITTEN_KINDS = (*REPLACING_PODS, "CronJob", "PodDisruptionBudget", "HorizontalPodAutoscaler")
-SECRET_KINDS = ("Secret", "ConfigMap")  # whose contents a snapshot may leave out, and a repository encrypt
+SECRET_KINDS = ("Secret", "ConfigMap")  # a snapshot may omit their contents, and a repository may encrypt them
 
 
 class Drift(NamedTuple):
-    """The objects, each as ``Deployment shop/web``, in which snapshot and manifests differ before the change."""
+    """The objects, such as ``Deployment shop/web``, in which the snapshot and the old manifests differ."""
 
     different: tuple[str, ...] = ()
     only_in_manifests: tuple[str, ...] = ()
@@ -34,25 +34,28 @@ class Drift(NamedTuple):
 
 
 def beside_snapshot(old: Case, new: Case) -> tuple[Case, Case, Drift]:
-    """Both sides and the drift, which their notes then no longer repeat.
+    """Return both sides and the drift between their shared snapshot and the old manifests.
 
-    What the manifests of *new* no longer have, object or field, is taken out of the snapshot. Sides that do not share
-    one stay as they are.
+    Objects and fields that the change removes from the manifests are pruned from the new side's snapshot, and notes
+    that repeat the drift are dropped. Sides that share no snapshot are returned unchanged.
     """
     snapshots = [{document.file for document in side.objects if document.is_live} for side in (old, new)]
     if not snapshots[0] or snapshots[0] != snapshots[1]:
         return old, new, Drift()
-    files = snapshot_files(old.objects)  # whose other objects are live, too, if a tool has cleaned them
+    files = snapshot_files(old.objects)  # all their objects are live, even if a tool stripped the metadata
     before, after = (
-        _by_key(one for one in side.objects if not (one.is_live or one.file in files)) for side in (old, new)
+        _by_key(document for document in side.objects if not (document.is_live or document.file in files))
+        for side in (old, new)
     )
     if not before:
         return old, new, Drift()
     live = _by_key(document for document in new.objects if document.is_live or document.file in files)
     drift = _drift(old, before, live)
-    said = {*drift.different, *drift.only_in_manifests}
+    drifted = {*drift.different, *drift.only_in_manifests}
     old, new = (
-        replace(side, notes=tuple(note for note in side.notes if not (note.subject in said and _is_of_manifest(note))))
+        replace(
+            side, notes=tuple(note for note in side.notes if not (note.subject in drifted and _is_of_manifest(note)))
+        )
         for side in (old, new)
     )
     return old, _without_what_is_gone(new, before, after, live), drift
@@ -77,11 +80,11 @@ def align_redactions(case: Case, other: Case) -> Case:
 
 
 def without_repetitions(notes: Sequence[Note], case: Case) -> tuple[Note, ...]:
-    """*notes* but for those that a manifest repeats an object of the snapshot of *case*: it is meant to."""
+    """Drop the notes that a manifest duplicates an object of the snapshot, which is expected."""
     repeated = [note for note in notes if note.code is NoteCode.DUPLICATE]
     files = snapshot_files(case.objects) if repeated else set()
-    meant = [note for note in repeated if note.source.rpartition(":")[0] in files and files.isdisjoint(note.files)]
-    return tuple(note for note in notes if note not in meant)
+    expected = [note for note in repeated if note.source.rpartition(":")[0] in files and files.isdisjoint(note.files)]
+    return tuple(note for note in notes if note not in expected)
 
 
 def _by_key(documents: Iterable[Document]) -> dict[Key, Document]:
@@ -97,25 +100,34 @@ def _is_of_manifest(note: Note) -> bool:
 
 
 def _drift(case: Case, manifests: dict[Key, Document], live: dict[Key, Document]) -> Drift:
-    """Of kinds and namespaces that the snapshot lacks, only workloads are compared, by their pods."""
+    """Compare *manifests* with the *live* objects.
+
+    For kinds and namespaces that the snapshot lacks, only workloads are compared, through their pods.
+    """
     cluster, left_out = case.cluster, {note.source for note in case.notes if note.category == LEFT_OUT}
     rolled_out = {key_of(note.subject): note.code for note in case.notes if _is_of_manifest(note)}
-    different, wanted, kinds = list[Key](), list[Key](), {key[0] for key in live} - {"Job"}  # Jobs end and go
+    different, missing, kinds = (
+        list[Key](),
+        list[Key](),
+        {key[0] for key in live} - {"Job"},
+    )  # finished Jobs are deleted
     for key, document in sorted(manifests.items()):
         kind, namespace, _ = key
         if kind_of(in_current_version(document.value)) is None:
             continue
         if key in live:
-            different += [key] * (kind not in SECRET_KINDS and not leaves_as_it_is(document.value, live[key].value))
+            if kind not in SECRET_KINDS and not leaves_as_it_is(document.value, live[key].value):
+                different.append(key)
         elif key in rolled_out:
-            (wanted if rolled_out[key] is NoteCode.MANIFEST_ADDS else different).append(key)
+            (missing if rolled_out[key] is NoteCode.MANIFEST_ADDS else different).append(key)
         elif kind in kinds and not cluster.lacks(kind, namespace) and document.source not in left_out:
             is_covered = not cluster.exported_namespaces or namespace in ("", *cluster.exported_namespaces)
-            wanted += [key] * is_covered
+            if is_covered:
+                missing.append(key)
     namespaces = {namespace for kind, namespace, _ in manifests if kind in WORKLOADS}
     running = (key for key in live if key[0] in WRITTEN_KINDS and key[1] in namespaces and key not in manifests)
     unowned = sorted(key for key in running if not _owners(live[key]))
-    return Drift(*(tuple(map(_subject, keys)) for keys in (different, wanted, unowned)))
+    return Drift(*(tuple(map(_subject, keys)) for keys in (different, missing, unowned)))
 
 
 def _owners(document: Document) -> set[Key]:
@@ -127,16 +139,16 @@ def _owners(document: Document) -> set[Key]:
 def _without_what_is_gone(
     case: Case, before: dict[Key, Document], after: dict[Key, Document], live: dict[Key, Document]
 ) -> Case:
-    """*case*, whose manifests are those *after*, once these have replaced those *before*."""
+    """Prune from the snapshot of *case* the objects and fields that the manifests had *before* but not *after*."""
     gone = (before.keys() - after.keys()) & live.keys()
     replaced: dict[Document, Document | None] = {
         document: None
         for key, document in (live.items() if gone else ())
-        if key in gone or (key[0] != "Pod" and _owners(document) & gone)  # pods go on the clock
+        if key in gone or (key[0] != "Pod" and _owners(document) & gone)  # pods are deleted during the simulation
     }
     for key in before.keys() & after.keys() & live.keys():
         if before[key].value != after[key].value and kind_of(live[key].value):
-            with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
+            with suppress(*READ_ERRORS):  # the loader reports malformed objects
                 # Only the old manifest can show that a redacted credential changes.
                 is_redacted = has_redactions(live[key].value)
                 if is_redacted or _loses_fields(live[key].value, before[key].value, after[key].value):
@@ -151,14 +163,14 @@ def _without_what_is_gone(
 
 
 def _loses_fields(live: dict[str, Any], old: dict[str, Any], new: dict[str, Any]) -> bool:
-    """Whether *live* keeps something beside the manifest *new* that it would lose if it knew of *old*."""
-    results = (merged(one, in_current_version(new)) for one in (live, _as_applied(live, old)))
-    first, second = ({**one, "metadata": one["metadata"].get("labels")} for one in results)
+    """Return True if applying *new* to *live* gives a different result once *old* is recorded as last applied."""
+    results = (merged(base, in_current_version(new)) for base in (live, _as_applied(live, old)))
+    first, second = ({**result, "metadata": result["metadata"].get("labels")} for result in results)
     return first != second
 
 
 def _as_applied(live: dict[str, Any], manifest: dict[str, Any]) -> dict[str, Any]:
-    """*live* as if it recorded that *manifest* was applied to it, beside what it does record."""
+    """Return *live* with *manifest* merged into its last-applied-configuration annotation."""
     last = merged({"metadata": {}} | (last_applied(live) or {}), in_current_version(manifest))
     annotations = {**(live["metadata"].get("annotations") or {}), LAST_APPLIED: json.dumps(last, default=str)}
     return {**live, "metadata": {**live["metadata"], "annotations": annotations}}

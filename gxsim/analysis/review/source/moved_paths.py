@@ -1,4 +1,4 @@
-"""Where a file or folder came from that the old side of a change does not have."""
+"""Find where an input file or folder was moved from, if the old side of a change lacks it."""
 
 import os
 from collections import Counter
@@ -12,16 +12,16 @@ from pathlib import Path
 from gxsim.loader.files.files import KUSTOMIZATIONS, SUFFIXES, has_manifests
 from gxsim.loader.render.subcharts import CHART
 
-SIMILAR = 0.5  # of the lines of two files: the default of git diff --find-renames
-SIMILAR_BY_NAME = 0.25  # of the words of two files with one name
+SIMILAR = 0.5  # share of equal lines; the default of git diff --find-renames
+SIMILAR_BY_NAME = 0.25  # share of equal words, for files with the same name
 _RENDERED = (*KUSTOMIZATIONS, CHART)
 
 
 def origins_of(name: Path, *, old: Path, new: Path, gone: Mapping[Path, Path | None]) -> dict[Path, Path]:
-    """The paths in the tree *old* that became *name* in the tree *new*, or a part of it, each with what it became.
+    """Map the paths in the tree *old* that became *name*, or a part of it, to their paths in the tree *new*.
 
-    *gone* are the files that only *old* has, each with the name to which git finds it renamed. Git alone does not do:
-    it misses a short file that was edited, and takes a file of another environment that has the new content.
+    *gone* maps the files that only *old* has to their new name according to git, if any. Git's rename detection is not
+    enough: it misses short edited files, and may pick a file of another environment that has the new content.
     """
     candidates = [file for file in gone if _counts(file) and (old / file).is_file()]
 
@@ -31,45 +31,47 @@ def origins_of(name: Path, *, old: Path, new: Path, gone: Mapping[Path, Path | N
 
     def similarity(before: Path, after: Path, *, words: bool) -> float:
         small, large = sorted(file.stat().st_size for file in (old / before, new / after))
-        if large > 100 * small:  # a snapshot is not read for this
+        if large > 100 * small:  # avoids reading a snapshot
             return 0.0
-        one, other = parts(old / before, words=words), parts(new / after, words=words)
-        return 2 * (one & other).total() / max(one.total() + other.total(), 1)
+        old_parts, new_parts = parts(old / before, words=words), parts(new / after, words=words)
+        return 2 * (old_parts & new_parts).total() / max(old_parts.total() + new_parts.total(), 1)
 
     def origin(file: Path) -> Path | None:
-        def fit(one: Path) -> tuple[int, bool, float]:
-            ending = [*takewhile(bool, map(eq, one.parts[::-1], file.parts[::-1]))]
-            own, other = (
-                "/".join(part for part in a.parts if part not in b.parts) for a, b in ((one, file), (file, one))
-            )
-            short, long = sorted((Path(own).stem, Path(other).stem), key=len)  # prod and production
+        def fit(candidate: Path) -> tuple[int, bool, float]:
+            common_suffix = [*takewhile(bool, map(eq, candidate.parts[::-1], file.parts[::-1]))]
+            only_old = "/".join(part for part in candidate.parts if part not in file.parts)
+            only_new = "/".join(part for part in file.parts if part not in candidate.parts)
+            short, long = sorted((Path(only_old).stem, Path(only_new).stem), key=len)  # as in prod and production
             return (
-                len(ending),
+                len(common_suffix),
                 bool(short) and short in long,
-                SequenceMatcher(None, own, other).ratio() + similarity(one, file, words=True),
+                SequenceMatcher(None, only_old, only_new).ratio() + similarity(candidate, file, words=True),
             )
 
-        alike = [
-            one for one in candidates if one.name == file.name and similarity(one, file, words=True) >= SIMILAR_BY_NAME
-        ]
-        alike += [one for one in candidates if gone[one] == file]
-        alike = alike or [one for one in candidates if similarity(one, file, words=False) >= SIMILAR]
-        return max(alike, key=fit, default=None)
+        same_name = [path for path in candidates if path.name == file.name]
+        similar = [path for path in same_name if similarity(path, file, words=True) >= SIMILAR_BY_NAME]
+        similar += [path for path in candidates if gone[path] == file]
+        similar = similar or [path for path in candidates if similarity(path, file, words=False) >= SIMILAR]
+        return max(similar, key=fit, default=None)
 
     if not candidates:
         return {}
     if (new / name).is_file():
         return {before: name} if (before := origin(name)) else {}
-    found = dict[Path, Path]()
-    for folder, below, names in os.walk(new / name):
-        below[:] = sorted(one for one in below if not one.startswith("."))
-        files = [Path(folder, one).relative_to(new) for one in sorted(names) if Path(folder, one).is_file()]
+    origins = dict[Path, Path]()
+    for folder, subfolders, names in os.walk(new / name):
+        subfolders[:] = sorted(subfolder for subfolder in subfolders if not subfolder.startswith("."))
+        files = [
+            Path(folder, file_name).relative_to(new) for file_name in sorted(names) if Path(folder, file_name).is_file()
+        ]
         heads = [(before, file) for file in files if file.name in _RENDERED and (before := origin(file))]
         if heads := [pair for pair in heads if pair[0].name in _RENDERED][:1]:
-            below.clear()
+            subfolders.clear()
         pairs = heads or [(before, file) for file in files if _counts(file) and (before := origin(file))]
-        found.update(pair for one in pairs if (pair := _with_folders(*one, name=name, old=old, new=new)))
-    return {before: after for before, after in found.items() if not any(one in found for one in before.parents)}
+        origins.update(pair for move in pairs if (pair := _with_folders(*move, name=name, old=old, new=new)))
+    return {
+        before: after for before, after in origins.items() if not any(parent in origins for parent in before.parents)
+    }
 
 
 def _counts(file: Path) -> bool:
@@ -77,9 +79,12 @@ def _counts(file: Path) -> bool:
 
 
 def _with_folders(before: Path, after: Path, *, name: Path, old: Path, new: Path) -> tuple[Path, Path] | None:
-    """The largest folders that moved with the file *before*, up to *name*; None for a part of a chart that stays."""
+    """Widen the move of the file *before* to the largest folders that moved with it, up to *name*.
+
+    Returns None if the file was part of a chart that stayed in place.
+    """
     for folder in before.parents:
-        heads = [folder / one for one in _RENDERED if (old / folder / one).is_file()]
+        heads = [folder / file_name for file_name in _RENDERED if (old / folder / file_name).is_file()]
         if heads and not (new / heads[0]).exists() and (before.name not in _RENDERED or before.parent == folder):
             before, after = (
                 folder,

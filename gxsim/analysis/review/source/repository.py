@@ -1,4 +1,7 @@
-"""The files of a git repository as they were where the present branch left another."""
+"""Check out the merge base of a git repository into a temporary folder, and map inputs between the two trees.
+
+The merge base is used rather than the tip of the branch, so that what others merged since causes no findings.
+"""
 
 import os
 import shlex
@@ -16,21 +19,21 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.files import has_manifests
 
 NOTHING = '{"apiVersion": "v1", "kind": "List", "items": []}'
-SUBMODULE = "160000 "  # the mode of its entry in the index (git's gitformat-index)
+SUBMODULE = "160000 "  # file mode of a submodule in the index (gitformat-index)
 
 
 class Commit(NamedTuple):
-    """A commit by its *hash*, and when it was *made*, in the time zone of its committer."""
+    """A commit's *hash*, and when it was *made*, in the committer's time zone."""
 
     hash: str
     made: datetime
 
 
 def commit_of(folder: Path, name: str = "HEAD") -> Commit | None:
-    """The commit *name* of the repository around *folder*; None where git knows none, or is missing."""
-    words = ("log", "-1", "--no-show-signature", "--format=%H %cI", "--end-of-options", name, "--")
-    found = _git("-C", str(folder), *words).stdout.split() if shutil.which("git") else []
-    return Commit(found[0], datetime.fromisoformat(found[1])) if found else None
+    """Return the commit *name* of the repository around *folder*; None if it is unknown or git is not installed."""
+    arguments = ("log", "-1", "--no-show-signature", "--format=%H %cI", "--end-of-options", name, "--")
+    output = _git("-C", str(folder), *arguments).stdout.split() if shutil.which("git") else []
+    return Commit(output[0], datetime.fromisoformat(output[1])) if output else None
 
 
 def repository_path(file: str) -> str | None:
@@ -47,10 +50,10 @@ def repository_path(file: str) -> str | None:
 
 
 class BaseTree(NamedTuple):
-    """The tree of the merge base in *folder*, beside the *top* of the working tree.
+    """The merge base checked out in *folder*, and the root of the working tree in *top*.
 
-    *old* and *new* are the inputs of the two sides; the *shared* ones among them are unknown to git.
-    *moved* are the old names of inputs, or of parts of them, each with its new one; *added* inputs have no old side.
+    *old* and *new* are the inputs of each side. *shared* inputs are untracked, and used on both. *moved* maps old paths
+    to their new ones, and *added* inputs have no old version.
     """
 
     top: Path
@@ -63,12 +66,12 @@ class BaseTree(NamedTuple):
     added: list[Path]
 
     def name_of(self, file: str) -> str | None:
-        """The path of *file* of either side from the top of the repository; None for one outside."""
+        """Return the repository-relative path of a *file* in either tree, or None if it is in neither."""
         path = Path(file).resolve()
         return next((path.relative_to(top).as_posix() for top in (self.folder, self.top) if top in path.parents), None)
 
     def old_path(self, path: Path) -> Path | None:
-        """Where *path* of the working tree is, or would be, in the old one; None for one outside."""
+        """Return where *path* of the working tree is, or would be, in the old tree; None if it is outside."""
         if not path.resolve().is_relative_to(self.top):
             return None
         name = path.resolve().relative_to(self.top)
@@ -76,7 +79,10 @@ class BaseTree(NamedTuple):
         return self.folder / next(origins, name)
 
     def write(self, file: Path, content: bytes | None) -> None:
-        """Give *file* of the old tree this *content*, or remove it; no link is followed out of that tree."""
+        """Write *content* to a *file* of the old tree, or delete it if None.
+
+        Symlinks out of the tree are not followed.
+        """
         if file.parent.resolve().is_relative_to(self.folder) and not file.is_dir():
             file.unlink(missing_ok=True)
             if content is not None:
@@ -86,12 +92,15 @@ class BaseTree(NamedTuple):
 
 @contextmanager
 def base_tree(base: str, paths: Sequence[Path]) -> Iterator[BaseTree]:
-    """*paths* now and in the merge base of *base* and HEAD, whose whole tree is there within. Raises ScenarioError."""
+    """Check out the merge base of *base* and HEAD for the duration of the context, with *paths* as the inputs.
+
+    Raises ScenarioError outside a repository, or if the clone lacks the commit.
+    """
     where = Argument("base", base)
-    found = _git("rev-parse", "--show-toplevel")
-    if found.returncode:
-        raise ScenarioError(where, f"must run inside a git repository: {found.stderr.strip()}")
-    top, commit = Path(found.stdout.removesuffix("\n")).resolve(), _merge_base(base)
+    result = _git("rev-parse", "--show-toplevel")
+    if result.returncode:
+        raise ScenarioError(where, f"must run inside a git repository: {result.stderr.strip()}")
+    top, commit = Path(result.stdout.removesuffix("\n")).resolve(), _merge_base(base)
     with TemporaryDirectory(prefix="gxsim-") as temporary:
         folder, index = Path(temporary).resolve() / "base", Path(temporary) / "index"
         _check_out(top, commit, folder, index=index, inputs=[path.resolve() for path in paths], where=where)
@@ -103,35 +112,37 @@ def base_tree(base: str, paths: Sequence[Path]) -> Iterator[BaseTree]:
 
 
 def _check_out(top: Path, commit: str, folder: Path, *, index: Path, inputs: Sequence[Path], where: Argument) -> None:
-    """Write *commit* of the repository at *top* into *folder*, with its submodules as far as the clone has them."""
+    """Check out *commit* of the repository at *top* into *folder*, with the submodules that the clone has."""
     index.unlink(missing_ok=True)
     # Not git archive, which leaves out what .gitattributes marks export-ignore.
-    for words in (("read-tree", commit), ("checkout-index", "--all", f"--prefix={folder}/")):
-        if (done := _git("-C", str(top), *words, index=index)).returncode:
-            raise ScenarioError(where, f"git {words[0]} failed: {done.stderr.strip()}")
+    for arguments in (("read-tree", commit), ("checkout-index", "--all", f"--prefix={folder}/")):
+        if (done := _git("-C", str(top), *arguments, index=index)).returncode:
+            raise ScenarioError(where, f"git {arguments[0]} failed: {done.stderr.strip()}")
     if not (folder / ".gitmodules").is_file():
         return
     now = _submodules(top)
     for name, old in _submodules(top, index).items():
-        own = top / name
-        is_cloned = (own / ".git").exists()
-        if is_cloned and not _git("-C", str(own), "cat-file", "-e", f"{old}^{{commit}}").returncode:
-            _check_out(own, old, folder / name, index=index, inputs=inputs, where=where)
-        elif now.get(name, old) != old and any(own.is_relative_to(one) or one.is_relative_to(own) for one in inputs):
-            command = ["-C", str(own), "fetch", "origin", old] if is_cloned else ["submodule", "update", "--init"]
-            bring = f"fetch it with: {shlex.join(['git', *command])}"
-            raise ScenarioError(where, f"this clone lacks the old commit of the submodule {name}; {bring}")
+        submodule = top / name
+        is_cloned = (submodule / ".git").exists()
+        if is_cloned and not _git("-C", str(submodule), "cat-file", "-e", f"{old}^{{commit}}").returncode:
+            _check_out(submodule, old, folder / name, index=index, inputs=inputs, where=where)
+        elif now.get(name, old) != old and any(
+            submodule.is_relative_to(path) or path.is_relative_to(submodule) for path in inputs
+        ):
+            command = ["-C", str(submodule), "fetch", "origin", old] if is_cloned else ["submodule", "update", "--init"]
+            advice = f"fetch it with: {shlex.join(['git', *command])}"
+            raise ScenarioError(where, f"this clone lacks the old commit of the submodule {name}; {advice}")
 
 
 def _submodules(top: Path, index: Path | None = None) -> dict[str, str]:
-    """The commit of each submodule in *index*, or in the user's own, by its path."""
+    """Map the path of each submodule to its commit in *index*, or in the user's index by default."""
     entries = _git("-C", str(top), "ls-files", "--stage", "-z", index=index).stdout.split("\0")
     links = (entry.partition("\t") for entry in entries if entry.startswith(SUBMODULE))
     return {name: fields.split()[1] for fields, _, name in links}
 
 
 def on_each_side(tree: BaseTree, paths: Sequence[Path]) -> BaseTree:
-    """*tree* with other *paths* as the inputs of its sides."""
+    """Return a copy of *tree* with *paths* as its inputs."""
     other = tree._replace(old=[], new=[], shared=[], moved={}, added=[])
     for path in paths:
         _add(other, path, paths)
@@ -139,7 +150,7 @@ def on_each_side(tree: BaseTree, paths: Sequence[Path]) -> BaseTree:
 
 
 def share_ignored(tree: BaseTree, folder: Path, files: Sequence[Path]) -> list[Path]:
-    """Copy those *files* of *folder* that git ignores into the old tree, if it has that folder, and return them."""
+    """Copy the git-ignored *files* of *folder* into the old tree, if it has that folder, and return those copied."""
     old = tree.old_path(folder)
     if old is None or not old.is_dir():
         return []
@@ -160,12 +171,12 @@ def _is_ignored(tree: BaseTree, name: str) -> bool:
 
 
 def _add(tree: BaseTree, path: Path, inputs: Sequence[Path]) -> None:
-    """Let *path*, one of *inputs*, be an input of the sides that have it; one that git does not know is one of both."""
+    """Add *path*, one of *inputs*, to the sides of *tree* that have it. An untracked path is added to both."""
     name = "." if path.resolve() == tree.top else tree.name_of(str(path))
     old = _as_it_was(tree, path)
     is_new = has_manifests(path) and not (old and has_manifests(old))
     if name is not None and is_new and (origins := _origins(tree, name)):
-        others = [other for one in inputs if (other := _as_it_was(tree, one))]
+        others = [other for input_path in inputs if (other := _as_it_was(tree, input_path))]
         for origin, part in origins.items():
             if not any((tree.folder / origin).is_relative_to(other) for other in (*others, *tree.old) if other != old):
                 tree.old.append(tree.folder / origin)
@@ -173,8 +184,8 @@ def _add(tree: BaseTree, path: Path, inputs: Sequence[Path]) -> None:
         tree.new.append(path)
         return
     if old and has_manifests(path) != has_manifests(old):
-        side, own = (tree.new, path) if is_new else (tree.old, old)
-        side.append(own)
+        side, existing = (tree.new, path) if is_new else (tree.old, old)
+        side.append(existing)
         return
     if old:
         tree.old.append(old)
@@ -188,7 +199,7 @@ def _add(tree: BaseTree, path: Path, inputs: Sequence[Path]) -> None:
 
 
 def _as_it_was(tree: BaseTree, path: Path) -> Path | None:
-    """What *path* meant in the old tree, where a link on its way may have led elsewhere; None if nothing."""
+    """Resolve *path* in the old tree, where symlinks may have pointed elsewhere; None if it did not exist."""
     for whole in (path.absolute(), path.resolve()):
         if whole.is_relative_to(tree.top):
             old = Path(os.path.realpath(tree.folder / whole.relative_to(tree.top)))
@@ -198,9 +209,9 @@ def _as_it_was(tree: BaseTree, path: Path) -> Path | None:
 
 
 def _origins(tree: BaseTree, name: str) -> dict[Path, Path]:
-    """The old paths that were moved to *name*, by commits or in the working tree, each with its new one."""
-    words = ("diff", "--name-status", "-z", "--find-renames", "--diff-filter=DR", tree.commit, "--")
-    fields, gone = iter(_git("-C", str(tree.top), *words).stdout.split("\0")[:-1]), dict[Path, Path | None]()
+    """Map the old paths that were moved to *name*, by commits or in the working tree, to their new paths."""
+    arguments = ("diff", "--name-status", "-z", "--find-renames", "--diff-filter=DR", tree.commit, "--")
+    fields, gone = iter(_git("-C", str(tree.top), *arguments).stdout.split("\0")[:-1]), dict[Path, Path | None]()
     for status in fields:
         file = Path(next(fields))
         gone[file] = Path(next(fields)) if status.startswith("R") else None
@@ -210,13 +221,14 @@ def _origins(tree: BaseTree, name: str) -> dict[Path, Path]:
 
 
 def _merge_base(base: str) -> str:
-    """The commit at which HEAD left *base*; raises ScenarioError with the command that brings it."""
+    """Return the merge base of *base* and HEAD. Raises ScenarioError, with the fetch command if that would help."""
     where = Argument("base", base)
     is_shallow = _git("rev-parse", "--is-shallow-repository").stdout.strip() == "true"
     remote, _, branch = base.partition("/")
     is_remote = bool(branch) and remote in _git("remote").stdout.split()
     source = [remote, f"+refs/heads/{branch}:refs/remotes/{base}"] if is_remote else ["origin", base]
-    fetch = shlex.join(["git", "fetch", *["--unshallow"] * is_shallow, *source])
+    options = ["--unshallow"] if is_shallow else []
+    fetch = shlex.join(["git", "fetch", *options, *source])
     commit = _git("rev-parse", "--verify", "--quiet", "--end-of-options", f"{base}^{{commit}}")
     if commit.returncode:
         raise ScenarioError(where, f"this clone does not have that commit; fetch it with: {fetch}")
@@ -228,12 +240,12 @@ def _merge_base(base: str) -> str:
     return common.stdout.strip()
 
 
-def _git(*words: str, index: Path | None = None) -> subprocess.CompletedProcess[str]:
-    """What git says to *words*; with *index* it leaves the user's own alone."""
+def _git(*arguments: str, index: Path | None = None) -> subprocess.CompletedProcess[str]:
+    """Run git and capture its output. With *index*, that file is used instead of the user's index."""
     environment = os.environ | ({"GIT_INDEX_FILE": str(index)} if index else {})
     try:
         return subprocess.run(
-            ["git", *words], capture_output=True, text=True, errors="surrogateescape", env=environment, check=False
+            ["git", *arguments], capture_output=True, text=True, errors="surrogateescape", env=environment, check=False
         )
     except FileNotFoundError:
         raise ScenarioError(Argument("base"), "needs git, which is not on the PATH; or name OLD and NEW") from None

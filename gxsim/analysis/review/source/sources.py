@@ -1,4 +1,4 @@
-"""Which of the user's files and lines causes a field of a rendered object."""
+"""Trace a field of a rendered object back to the edited line of a template, patch or values file."""
 
 import os
 import re
@@ -16,16 +16,16 @@ from gxsim.loader.render.subcharts import VALUES
 _KEY = re.compile(r"""([ -]*)["']?([\w./-]+)["']?:(?:\s|$)""")
 _DELETE = re.compile(r"""\$patch["']?:\s*["']?delete""")
 _NAME = re.compile(r"""\bname["']?:\s*["']?([\w.-]+)""")
-SHORT_NAMES = {  # what the values of charts call objects
+SHORT_NAMES = {  # keys under which chart values configure these kinds
     "PodDisruptionBudget": ("pdb", "podDisruptionBudget"),
     "HorizontalPodAutoscaler": ("hpa", "autoscaling"),
 }
 
 
 class EditedLine(NamedTuple):
-    """A line of the new side that is not in the old one; where lines are gone, the *text* is theirs.
+    """A line that a change adds or modifies. If lines were deleted, it *is_gone* and has their *text*.
 
-    *keys* are those of its path in the YAML file.
+    *keys* is its path in the YAML file.
     """
 
     file: Path
@@ -36,7 +36,7 @@ class EditedLine(NamedTuple):
 
 
 class Sources(NamedTuple):
-    """The kustomizations and charts of both sides."""
+    """The rendered kustomizations and charts of both sides."""
 
     old: Sequence[Rendering] = ()
     new: Sequence[Rendering] = ()
@@ -48,30 +48,40 @@ class Sources(NamedTuple):
                 yield new.chart
 
     def locate(self, document: Document, path: FieldPath) -> tuple[str, int | None] | None:
-        """File and line of the edit behind the field at *path*; None for a *document* that is not rendered.
+        """Return the file and line of the edit behind the field at *path*, or None if *document* was not rendered.
 
-        That is the edited line of its source, of a patch or of values that has the field's name and value; of
-        several lines of values, the one below a key that is in the object's name. Where several still fit equally there
-        is no line, unless they are in one block of edited lines; where they are in several files, the file is the last
-        of the values, else the source.
+        The best match is the edited line of the template, a patch or a values file that has the field's name and value.
+        Among values, a line below a key that occurs in the object's name wins. If several lines tie, the line is None
+        unless they are in one edited block. A tie between files goes to the last values file, or else to the template.
         """
-        for one in (*self.new, *self.old):
-            source = next((made.source for made in one.objects if one.name_of(made.source) == document.file), None)
+        for rendering in (*self.new, *self.old):
+            source = next(
+                (
+                    rendered.source
+                    for rendered in rendering.objects
+                    if rendering.name_of(rendered.source) == document.file
+                ),
+                None,
+            )
             if source is None:
                 continue
-            if not path and (deletion := self._deletion(one, source, document)):
+            if not path and (deletion := self._deletion(rendering, source, document)):
                 return str(deletion.file), deletion.line
-            if one in self.new and _has(one, document):
-                edited, words = [*self._edited(one, source)] if path else [], _words_of(document.value, path)
-            else:  # values may have switched it off
-                alike = next((new for new in self.new if new.place == one.place and new.release), None)
-                lines = self._edited(alike, source) if alike else ()
-                edited = [line for line in lines if alike and (line.file in alike.values or line.file.name == VALUES)]
+            if rendering in self.new and _has(rendering, document):
+                edited, words = [*self._edited(rendering, source)] if path else [], _words_of(document.value, path)
+            else:  # a value may have disabled the object
+                counterpart = next((new for new in self.new if new.place == rendering.place and new.release), None)
+                lines = self._edited(counterpart, source) if counterpart else ()
+                edited = [
+                    line
+                    for line in lines
+                    if counterpart and (line.file in counterpart.values or line.file.name == VALUES)
+                ]
                 words = {"false", *SHORT_NAMES.get(document.kind, ())}
             fits = [len(words & _words_in(line)) for line in edited]
             best = [line for line, fit in zip(edited, fits, strict=True) if fit == max(fits)]
-            best = _of_object(best, value_at(document.value, ("metadata", "name")), one.values)
-            if overriding := [file for file in one.values if any(line.file == file for line in best)]:
+            best = _of_object(best, value_at(document.value, ("metadata", "name")), rendering.values)
+            if overriding := [file for file in rendering.values if any(line.file == file for line in best)]:
                 best = [line for line in best if line.file == overriding[-1]]
             if len({line.file for line in best}) != 1:
                 return str(source), None
@@ -79,29 +89,35 @@ class Sources(NamedTuple):
         return None
 
     def _deletion(self, rendering: Rendering, source: Path, document: Document) -> EditedLine | None:
-        """The new ``$patch: delete`` of a kustomization that is nearest to the kind and name of a removed object."""
-        new = next((one for one in self.new if one.place == rendering.place and not one.release), None)
+        """Find the new ``$patch: delete`` line that is nearest to the kind and name of a removed object."""
+        new = next(
+            (candidate for candidate in self.new if candidate.place == rendering.place and not candidate.release), None
+        )
         name = str(value_at(document.value, ("metadata", "name")))
-        if new is None or any(made.identity[::2] == (document.kind, name) for made in new.objects):
+        if new is None or any(rendered.identity[::2] == (document.kind, name) for rendered in new.objects):
             return None
         edited = [line for line in self._edited(new, source) if not line.is_gone]
         kinds = [line for line in edited if document.kind in _words_in(line)]
         names = [line for line in edited if any(word in name for word in _NAME.findall(line.text))]
 
         def distance(mark: EditedLine) -> float:
-            near = ([abs(one.line - mark.line) for one in own if one.file == mark.file] for own in (kinds, names))
+            near = (
+                [abs(line.line - mark.line) for line in matches if line.file == mark.file] for matches in (kinds, names)
+            )
             return sum(min(lines, default=inf) for lines in near)
 
         marks = (line for line in edited if _DELETE.search(line.text) and distance(line) < inf)
         return min(marks, key=distance, default=None)
 
     def _edited(self, new: Rendering, source: Path) -> Iterator[EditedLine]:
-        """The edited lines of *source*, and of those files of *new* that are not the source of another object."""
-        alike = [one for one in self.old if one.place == new.place]
-        if not alike:
+        """Yield the edited lines of *source*, and of the files of *new* that are not the source of another object."""
+        counterparts = [rendering for rendering in self.old if rendering.place == new.place]
+        if not counterparts:
             return
-        old = max(alike, key=lambda one: one.number == new.number)
-        others = {made.source for made in new.objects if not made.source.name.lower().startswith("kustomization")}
+        old = max(counterparts, key=lambda rendering: rendering.number == new.number)
+        others = {
+            rendered.source for rendered in new.objects if not rendered.source.name.lower().startswith("kustomization")
+        }
         values = {file: other for file in new.values for other in old.values if file.name == other.name}
         if len(new.values) == len(old.values):
             values = dict(zip(new.values, old.values, strict=True))
@@ -115,8 +131,11 @@ def _read_contents(chart: Rendering) -> list[bytes]:
 
 
 def _has(rendering: Rendering, document: Document) -> bool:
+    """Return True if *rendering* is a kustomization, or a chart that produces the object of *document*."""
     name = value_at(document.value, ("metadata", "name"))
-    return not rendering.release or any(made.identity[::2] == (document.kind, name) for made in rendering.objects)
+    return not rendering.release or any(
+        rendered.identity[::2] == (document.kind, name) for rendered in rendering.objects
+    )
 
 
 def _words_in(line: EditedLine) -> set[str]:
@@ -124,7 +143,10 @@ def _words_in(line: EditedLine) -> set[str]:
 
 
 def _of_object(lines: Sequence[EditedLine], name: str, values: Sequence[Path]) -> list[EditedLine]:
-    """Those of *lines* whose keys say most of *name*; the end counts first, as a name begins with the release."""
+    """Keep the *lines* whose keys best match the object's *name*.
+
+    Its end counts most, as it starts with the release.
+    """
     parts = re.split(r"[-.]", name)
     ranks = {"".join(parts[begin:end]): (end, end - begin) for end in range(len(parts) + 1) for begin in range(end)}
 
@@ -138,7 +160,7 @@ def _of_object(lines: Sequence[EditedLine], name: str, values: Sequence[Path]) -
 
 
 def _keys_by_line(lines: Sequence[str]) -> list[tuple[str, ...]]:
-    """The keys of the path of each of *lines*, by their indentation."""
+    """Return the YAML key path of each of *lines*, judging by indentation."""
     above, paths = dict[int, str](), []
     for line in lines:
         if match := _KEY.match(line):
@@ -149,7 +171,7 @@ def _keys_by_line(lines: Sequence[str]) -> list[tuple[str, ...]]:
 
 
 def _line_in_block(best: Sequence[EditedLine], edited: Sequence[EditedLine], path: FieldPath) -> int | None:
-    """The first of the *best* lines that names most of *path*; None unless all lines between them are *edited*."""
+    """Return the number of the *best* line that names most of *path*; None unless all are in one *edited* block."""
     block = {line.line for line in edited if line.file == best[0].file}
     if not block.issuperset(range(best[0].line, best[-1].line)):
         return None
@@ -157,6 +179,7 @@ def _line_in_block(best: Sequence[EditedLine], edited: Sequence[EditedLine], pat
 
 
 def _edited_lines(old: Path, new: Path) -> Iterator[EditedLine]:
+    """Yield the lines that differ between the files *old* and *new*, numbered as in *new*."""
     before, after = (file.read_text("utf-8", "replace").splitlines() if file.is_file() else [] for file in (old, new))
     if before == after:
         return
@@ -169,8 +192,8 @@ def _edited_lines(old: Path, new: Path) -> Iterator[EditedLine]:
 
 
 def _words_of(value: Any, path: FieldPath) -> set[str]:
-    """The name of the field at *path*, and its value if that is a single one."""
+    """Return the name of the field at *path*, and its value if that is a scalar."""
     for step in path:
-        is_there = step in value if isinstance(value, dict) else isinstance(value, list) and step in range(len(value))
-        value = value[step] if is_there else None
+        exists = step in value if isinstance(value, dict) else isinstance(value, list) and step in range(len(value))
+        value = value[step] if exists else None
     return {*map(str, path[-1:]), *([str(value)] if isinstance(value, str | int | float) else [])}

@@ -1,4 +1,4 @@
-"""An old side that cannot be read: as few of its files as will do are taken as they are now."""
+"""Recover from an old side that cannot be read, by using the current version of as few files as possible."""
 
 import os
 import re
@@ -12,12 +12,15 @@ from gxsim.loader.render.placeholders import doubt
 from gxsim.loader.render.rendering import MISSING_TOOL
 from gxsim.model.base.notes import Note
 
-MOST_TRIED = 8  # files that are tried one by one for a problem; each try renders the old side
+MOST_TRIED = 8  # files tried singly per error; each attempt renders the old side
 MOST_NAMED = 5
 
 
 def repair_base(tree: BaseTree, files: Mapping[Path, Path], read_old: Callable[[], object]) -> list[Note]:
-    """Replace old *files* by their new ones until *read_old* raises no ScenarioError; says which, if it helps."""
+    """Replace old *files* with their new versions until *read_old* raises no ScenarioError.
+
+    Returns a note that names the replaced files, or no note if that did not help.
+    """
 
     def problem_now() -> str:
         try:
@@ -30,8 +33,8 @@ def repair_base(tree: BaseTree, files: Mapping[Path, Path], read_old: Callable[[
         return file.relative_to(tree.folder).as_posix()
 
     edited = {old: _content(new) for old, new in files.items() if _content(old) != _content(new)}
-    taken, problem = list[Path](), problem_now()
-    first = problem
+    replaced, problem = list[Path](), problem_now()
+    first_problem = problem
     while problem and edited and MISSING_TOOL not in problem:
         ranks = {file: _suspicion(name_of(file), problem) for file in edited}
         suspects = sorted(edited, key=ranks.__getitem__, reverse=True)
@@ -43,23 +46,23 @@ def repair_base(tree: BaseTree, files: Mapping[Path, Path], read_old: Callable[[
             before = {file: _content(file) for file in group}
             for file in group:
                 tree.write(file, edited[file])
-            if (left := problem_now()) != problem or group is suspects:
+            if (remaining_problem := problem_now()) != problem or group is suspects:
                 break
             for file, content in before.items():
                 tree.write(file, content)
-        taken, problem = taken + group, left
+        replaced, problem = replaced + group, remaining_problem
         edited = {file: content for file, content in edited.items() if file not in group}
-    if problem or not taken:
+    if problem or not replaced:
         return []
-    names = ", ".join(map(name_of, taken[:MOST_NAMED])) + f" and {len(taken) - MOST_NAMED} more" * (
-        len(taken) > MOST_NAMED
-    )
-    cause = shorten(re.split(r" Use --debug|; if a value", first)[0], 200, placeholder=" …")  # without remedies
+    names = ", ".join(map(name_of, replaced[:MOST_NAMED]))
+    if len(replaced) > MOST_NAMED:
+        names += f" and {len(replaced) - MOST_NAMED} more"
+    cause = shorten(re.split(r" Use --debug|; if a value", first_problem)[0], 200, placeholder=" …")  # drop the advice
     return [doubt(names, f"not checked, because the old version cannot be read ({cause})")]
 
 
 def _suspicion(name: str, problem: str) -> tuple[bool, bool, bool]:
-    """Whether *problem* names the file *name*, its last part, and a folder around it."""
+    """Return whether the error *problem* mentions the file's path, its base name, and a folder that contains it."""
     return name in problem, os.path.basename(name) in problem, name.startswith(problem.partition(":")[0] + "/")
 
 

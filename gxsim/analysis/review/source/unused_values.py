@@ -1,4 +1,4 @@
-"""Files of values that a change edits and that no chart is rendered with."""
+"""Find values files that a change edits but that no chart is rendered with."""
 
 import os
 from collections.abc import Iterator, Sequence
@@ -12,17 +12,22 @@ from gxsim.loader.render.placeholders import ABOUT_STAND_INS
 from gxsim.loader.render.subcharts import CHART, VALUES
 from gxsim.model.base.notes import NO_EFFECT, Note
 
-_OF_HELM = {"templates", "crds", "charts"}  # folders of a chart
+_OF_HELM = {"templates", "crds", "charts"}  # subfolders of a chart
 
 
 def notes_on_unused_values(sources: Sources, tops: Sequence[tuple[Path, Path]] = ()) -> Iterator[Note]:
-    """A note for each such file in the folders around the charts, and in the old and new folders of *tops*."""
+    """Note each edited, unused values file in the input folders of the charts and in the (old, new) *tops*."""
     pairs = [(old, new) for old in sources.old for new in sources.new if old.chart and old.place == new.place]
     if not pairs:
         return
-    charts = {one.folder.resolve() for side in sources for one in side if one.chart}
-    used = {file.resolve() for side in sources for one in side for file in (*one.values, one.folder / VALUES)}
-    keys = {key for pair in pairs for one in pair for key in _keys(one.folder / VALUES)}
+    charts = {rendering.folder.resolve() for side in sources for rendering in side if rendering.chart}
+    used = {
+        file.resolve()
+        for side in sources
+        for rendering in side
+        for file in (*rendering.values, rendering.folder / VALUES)
+    }
+    default_keys = {key for pair in pairs for rendering in pair for key in _keys(rendering.folder / VALUES)}
     for old, new in dict.fromkeys([*((old.given, new.given) for old, new in pairs), *tops]):
         for name in _yaml_files(new if (old, new) not in tops else old, charts):
             before, file = old / name, new / name
@@ -31,8 +36,10 @@ def notes_on_unused_values(sources: Sources, tops: Sequence[tuple[Path, Path]] =
             used.add(file.resolve())
             if before.is_file() and before.read_bytes() == file.read_bytes():
                 continue
-            own = _keys(file)
-            if not {"apiVersion", "kind"} & own and ("values" in name.as_posix() or (own and own <= keys)):
+            file_keys = _keys(file)
+            if not {"apiVersion", "kind"} & file_keys and (
+                "values" in name.as_posix() or (file_keys and file_keys <= default_keys)
+            ):
                 shown = os.path.relpath(file)
                 reason = "changed but unused; pass it with --values"
                 yield Note(
@@ -41,16 +48,21 @@ def notes_on_unused_values(sources: Sources, tops: Sequence[tuple[Path, Path]] =
 
 
 def _yaml_files(top: Path, charts: set[Path]) -> Iterator[Path]:
-    """The YAML files below *top*, from there, without templates and without other charts than *charts*."""
-    for name, below, files in os.walk(top):
+    """Yield the YAML files below *top* as relative paths, skipping chart subfolders and charts not in *charts*."""
+    for name, subfolders, files in os.walk(top):
         if CHART in files and Path(name).resolve() not in charts:
-            below.clear()
+            subfolders.clear()
             continue
-        below[:] = sorted(one for one in below if not one.startswith(".") and not (CHART in files and one in _OF_HELM))
+        subfolders[:] = sorted(
+            folder
+            for folder in subfolders
+            if not folder.startswith(".") and not (CHART in files and folder in _OF_HELM)
+        )
         yield from (Path(name, file).relative_to(top) for file in sorted(files) if file.endswith((".yaml", ".yml")))
 
 
 def _keys(file: Path) -> set[str]:
+    """Return the top-level keys of a YAML file; none if it cannot be read."""
     with suppress(ScenarioError):
-        return {key for one in read([file]) if isinstance(one.value, dict) for key in one.value}
+        return {key for document in read([file]) if isinstance(document.value, dict) for key in document.value}
     return set()

@@ -1,4 +1,4 @@
-"""A loop of fixed work: speed is a ratio to it, so that machines and their moods drop out."""
+"""Measure speed relative to a fixed workload, so that results are comparable between machines and under load."""
 
 import time
 from collections.abc import Callable
@@ -10,7 +10,7 @@ NODES = 1500
 
 
 def calibration_s() -> float:
-    """Seconds that the fixed work takes here and now: small numpy calls and dict lookups, as placing pods is."""
+    """Time the fixed workload in seconds. Like pod placement, it consists of small numpy calls and dict lookups."""
     started_s = time.perf_counter()
     taken = np.zeros((NODES, 4), np.int64, order="F")
     request = np.array([100, 200, 0, 1], np.int64)
@@ -26,7 +26,7 @@ def calibration_s() -> float:
 
 
 def ratio(work: Callable[[], object], repeats: int) -> float:
-    """The fastest of *repeats* runs of *work* over the fastest calibration beside them."""
+    """Return the fastest of *repeats* runs of *work*, divided by the fastest calibration run in between."""
     fastest_s, loop_s = float("inf"), calibration_s()
     for _ in range(repeats):
         started_s = time.perf_counter()

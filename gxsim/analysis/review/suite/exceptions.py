@@ -1,4 +1,4 @@
-"""The exceptions of a suite: findings that are accepted for a reason, up to a last day."""
+"""The exceptions of a suite, which accept findings for a stated reason until a last day."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -48,14 +48,20 @@ class Accepted:
             raise ValueError(f"lastDay: expected a date such as 2027-01-31, got {self.last_day!r}") from None
 
     def covers(self, name: str, rule: str) -> bool:
-        """Whether it means the object *name*, which it may write ``api`` or ``shop/deploy/api``, and *rule*."""
+        """Return True if this exception matches the object *name* and the *rule*.
+
+        The exception may write ``shop/api`` as ``api`` or as ``shop/deploy/api``.
+        """
         parts = self.object.split("/")
         pattern = f"{parts[0]}/{parts[-1]}" if parts[1:] else self.object
         return fnmatchcase(rule, self.rule) and fnmatchcase(name if parts[1:] else name.rpartition("/")[2], pattern)
 
 
 class Exceptions:
-    """The *accepted* findings of a suite in *folder*, on the day of the commit there; it remembers which are used."""
+    """Matches findings against the *accepted* entries of a suite in *folder*, and tracks which are used.
+
+    Expiry is judged by the date of the HEAD commit, so that a later rerun gives the same result.
+    """
 
     def __init__(self, accepted: Sequence[Accepted], folder: Path):
         commit = commit_of(folder) if accepted else None
@@ -65,23 +71,35 @@ class Exceptions:
         self.notes = [Note(category=ASSUMED, subject="exceptions", reason=reason)] if accepted and not commit else []
 
     def accepting(self, name: str, rule: str) -> Accepted | None:
-        """The first exception for the finding of *rule* about the object *name* that has not expired."""
-        valid = [one for one in self.accepted if one.covers(name, rule) and not self._has_expired(one)]
+        """Return the first unexpired exception that matches the object *name* and *rule*, or None.
+
+        All matches count as used.
+        """
+        valid = [
+            exception
+            for exception in self.accepted
+            if exception.covers(name, rule) and not self._has_expired(exception)
+        ]
         self._used.update(valid)
         return next(iter(valid), None)
 
     def table(self) -> Table:
-        """The table ``exceptions``."""
+        """Build the table ``exceptions``."""
         return EXCEPTIONS.table(
             {
-                "object": one.object,
-                "rule": one.rule,
-                "reason": one.reason,
-                "last_day": one.last_day,
-                "state": EXPIRED if self._has_expired(one) else USED if one in self._used else UNUSED,
+                "object": exception.object,
+                "rule": exception.rule,
+                "reason": exception.reason,
+                "last_day": exception.last_day,
+                "state": self._state(exception),
             }
-            for one in self.accepted
+            for exception in self.accepted
         )
 
-    def _has_expired(self, one: Accepted) -> bool:
-        return date.fromisoformat(one.last_day) < self.day
+    def _state(self, exception: Accepted) -> str:
+        if self._has_expired(exception):
+            return EXPIRED
+        return USED if exception in self._used else UNUSED
+
+    def _has_expired(self, exception: Accepted) -> bool:
+        return date.fromisoformat(exception.last_day) < self.day

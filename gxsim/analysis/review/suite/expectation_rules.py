@@ -1,4 +1,4 @@
-"""Findings against what a suite expects: what a change breaks, or takes further from its bound."""
+"""Report the expectations of a suite that a change breaks, or that fail by more than before."""
 
 from collections.abc import Collection, Iterator
 from dataclasses import replace
@@ -35,7 +35,7 @@ EXPECTED = TableSchema(
 
 
 class Judged(NamedTuple):
-    """The *findings* of a suite's expectations, the table ``expected``, and what to know of them."""
+    """The findings on a suite's expectations, the table ``expected``, and related notes."""
 
     findings: list[Finding]
     expected: Table
@@ -43,40 +43,48 @@ class Judged(NamedTuple):
 
 
 def judge_change(
-    policy: Policy, losses: tuple[Losses, Losses], concerned: Collection[Key], *, has_effect: bool
+    policy: Policy, simulations: tuple[Losses, Losses], affected: Collection[Key], *, has_effect: bool
 ) -> Judged:
-    """The expectations of *policy* on the sides of *losses*; raises ScenarioError for one that is about nothing."""
-    typical = median_pod(*(one.side.state for one in losses))  # one size for both sides
-    old, new = (Observer(side, first=concerned, typical=typical) for side in losses)
-    judged = Judged([], EXPECTED.table(()), [])
+    """Evaluate the expectations of *policy* before and after a change. One without effect is not measured.
+
+    Failures of the *affected* workloads are simulated first. Raises ScenarioError for an expectation that matches
+    nothing on either side.
+    """
+    typical = median_pod(*(simulator.side.state for simulator in simulations))  # one size for both sides
+    old, new = (Observer(side, first=affected, typical=typical) for side in simulations)
+    results = Judged([], EXPECTED.table(()), [])
     for position, expectation in enumerate(policy.suite.expectations):
         if not (new.objects(expectation) or old.objects(expectation)):
             raise policy.document.error(("spec", "expect", position), new.why_no_object(expectation))
     if not has_effect:
-        return judged
+        return results
     rows = []
     for expectation in policy.suite.expectations:
         now, failing = ranked(expectation, new.observe(expectation))
         findings = [*_broken(expectation, dict(failing), old.observe(expectation))] if failing else []
         name, observed = next(iter(failing or now), ("", Observed(0.0, "nothing matches any more")))
-        verdict = BROKEN if findings else AS_BEFORE if failing else HOLDS if new.objects(expectation) else NO_OBJECT
+        if failing:
+            verdict = BROKEN if findings else AS_BEFORE
+        else:
+            verdict = HOLDS if new.objects(expectation) else NO_OBJECT
         rows.append({"expectation": expectation.text, "verdict": verdict, "object": name, "observed": observed.text})
-        judged.findings.extend(findings)
+        results.findings.extend(findings)
     reason = "only gxsim bench checks them"
-    of_cases = (
+    case_notes = (
         Note(category=NO_EFFECT, subject=f"expectations of case {case.name}", reason=reason, first=True)
         for case in policy.suite.cases
         if case.expect
     )
-    return judged._replace(expected=EXPECTED.table(rows), notes=[*new.notes, *of_cases])
+    return results._replace(expected=EXPECTED.table(rows), notes=[*new.notes, *case_notes])
 
 
 def _broken(expectation: Expectation, failing: dict[str, Observed], before: dict[str, Observed]) -> Iterator[Finding]:
-    chance = OTHER_NODE_S if expectation.measure == UNAVAILABLE else 0.0
+    """Report the *failing* objects that met the expectation *before*, or that now miss it by more."""
+    tolerance = OTHER_NODE_S if expectation.measure == UNAVAILABLE else 0.0
     for name, now in failing.items():
         old = before.get(name)
         has_failed = old is not None and not expectation.holds(old.value)
-        if old and has_failed and badness(expectation, now.value) <= badness(expectation, old.value) + chance:
+        if old and has_failed and badness(expectation, now.value) <= badness(expectation, old.value) + tolerance:
             continue
         yield Finding(
             object=name,
@@ -92,7 +100,7 @@ def _broken(expectation: Expectation, failing: dict[str, Observed], before: dict
 
 
 def with_exceptions(finding: Finding, exceptions: Exceptions) -> Finding:
-    """*finding*, as accepted where one of *exceptions* covers it."""
+    """Return *finding*, marked as accepted if one of *exceptions* matches it."""
     if exception := exceptions.accepting(finding.object, finding.rule):
         return replace(finding, severity=ACCEPTED, reason=exception.reason, last_day=exception.last_day)
     return finding

@@ -1,4 +1,4 @@
-"""What ``expect:`` of a suite measures on a placed cluster: outages by the worst loss of one node, and figures."""
+"""Measure the expectations of a suite on a placed cluster: downtime after a node failure, quorum, score and metrics."""
 
 from collections.abc import Collection, Iterator, Mapping
 from fnmatch import fnmatchcase
@@ -38,7 +38,7 @@ MEASURES = {
 
 
 class Observed(NamedTuple):
-    """The *value* of a measure for one object, and the same as *text*; *workloads* have the object's pods."""
+    """The *value* of a metric for one object, and its *text*. *workloads* own the object's pods."""
 
     value: float
     text: str
@@ -49,57 +49,57 @@ Named = tuple[str, Observed]
 
 
 def read_expectation(text: str) -> Expectation:
-    """An entry of ``expect``; raises ValueError."""
+    """Parse an entry of ``expect``. Raises ValueError if it is malformed."""
     return Expectation.parse(text, MEASURES)
 
 
 def badness(expectation: Expectation, value: float) -> float:
-    """A number that is the larger, the further *value* is on the wrong side of *expectation*."""
+    """Return a number that grows as *value* moves further to the wrong side of *expectation*."""
     if expectation.comparison in ("==", "!="):
         return abs(value - float(expectation.value)) * (1 if expectation.comparison == "==" else -1)
     return value if "<" in expectation.comparison else -value
 
 
 def ranked(expectation: Expectation, observed: Mapping[str, Observed]) -> tuple[list[Named], list[Named]]:
-    """The *observed* objects, the worst for *expectation* first, and those of them with which it does not hold."""
-    ordered = sorted(observed.items(), key=lambda item: -badness(expectation, item[1].value))
-    return ordered, [(name, one) for name, one in ordered if not expectation.holds(one.value)]
+    """Return all *observed* objects sorted worst first, and those of them that violate *expectation*."""
+    ordered = sorted(observed.items(), key=lambda entry: -badness(expectation, entry[1].value))
+    return ordered, [(name, observation) for name, observation in ordered if not expectation.holds(observation.value)]
 
 
 class Observer:
-    """Measures the side of *losses*, each thing once; ``notes`` say where not all losses were played.
+    """Measures expectations on one cluster, computing each value once.
 
-    Of too many losses, those with pods of the workloads in *first* are played. *known* are its figures, if any;
-    else headroom is counted in *typical* pods.
+    If there are more node failures than the limit, those of the workloads in *first* are simulated, and ``notes`` says
+    so. *known* are precomputed placement metrics. Without them, headroom is counted in *typical* pods.
     """
 
     def __init__(
         self,
-        losses: Losses,
+        simulations: Losses,
         *,
         first: Collection[Key] = (),
         known: Quality | None = None,
         typical: OnePod | None = None,
         most: int | None = None,
     ):
-        self.losses, self.state, self.model = losses, losses.side.state, losses.side.placed.case.model
+        self.losses, self.state, self.model = simulations, simulations.side.state, simulations.side.placed.case.model
         self.first, self.known, self.pods = first, known, int(self.state.pod_active.sum())
         self.most = BUDGET.limit(self.state) if most is None else max(1, most)
         self.typical, self.notes = typical, list[Note]()
 
     def objects(self, expectation: Expectation) -> list[str]:
-        """The names of the objects that *expectation* is about."""
+        """List the names of the objects that *expectation* matches."""
         return [name for name in self._names(expectation) if fnmatchcase(name, expectation.argument or name)]
 
     def why_no_object(self, expectation: Expectation) -> str:
-        """That *expectation* is about nothing, and the nearest name."""
+        """Explain why *expectation* matches nothing, suggesting the nearest name."""
         if expectation.measure in (SCORE, SERVICE_SCORE) and self.score.why_none:
             return f"there is no score: {self.score.why_none}"
         noun = "Service" if expectation.measure in OF_SERVICES else "consensus group"
         return f"no {noun} matches; {unknown_name(expectation.argument, self._names(expectation))}"
 
     def observe(self, expectation: Expectation) -> dict[str, Observed]:
-        """The measure of *expectation* for each of its objects."""
+        """Measure the metric of *expectation* for each object that it matches."""
         names = self.objects(expectation)
         if expectation.measure == UNAVAILABLE:
             return dict(self._outages(names, expectation))
@@ -120,12 +120,12 @@ class Observer:
 
     @cached_property
     def score(self) -> Score:
-        """That of ``survive``, however large the cluster is."""
+        """The score of ``gxsim survive``, computed regardless of the size of the cluster."""
         return score_of(self.losses.start)
 
     @cached_property
     def _scores(self) -> dict[str, Observed]:
-        """Of each Service, and of the cluster."""
+        """The score of each Service and of the cluster; empty if there is no score."""
 
         def observed(percent: float, outages: int, workloads: tuple[Key, ...] = ()) -> Observed:
             counts = f"{counted(outages, 'outage')} in {self.score.failures} failures"
@@ -147,20 +147,21 @@ class Observer:
         return graph_of(self.state, self.model)
 
     def _outages(self, services: list[str], expectation: Expectation) -> Iterator[tuple[str, Observed]]:
-        areas, down = self._nodes_to_lose(services), set(unready_services(self.state))
+        """Yield each of *services* with its longest downtime after a single node failure."""
+        domains, down = self._nodes_to_lose(services), set(unready_services(self.state))
         with step(SIMULATE, "losses") as progress:
-            for done, area in enumerate(areas[: self.most]):
-                progress.advance(done, len(areas[: self.most]))
-                self.losses.play(area)
-        if areas[self.most :]:
-            reason = f"only {self.most} of {len(areas)} relevant node failures are simulated"
+            for done, domain in enumerate(domains[: self.most]):
+                progress.advance(done, len(domains[: self.most]))
+                self.losses.play(domain)
+        if domains[self.most :]:
+            reason = f"only {self.most} of {len(domains)} relevant node failures are simulated"
             self.notes.append(Note(category=ASSUMED, subject=expectation.text, reason=reason, first=True))
         for name in services:
             if name in down:
                 yield name, Observed(inf, "down even without a failure", self._workloads(name))
-            elif stop := self.losses.worst.get((Subject(OutageKind.SERVICE, name), NODE)):
-                lasting = "until repaired" if stop.lasts_s == inf else human_duration(stop.lasts_s)
-                yield name, Observed(stop.lasts_s, f"{lasting} without {stop.area.name}", stop.workloads)
+            elif outage := self.losses.worst.get((Subject(OutageKind.SERVICE, name), NODE)):
+                duration = "until repaired" if outage.lasts_s == inf else human_duration(outage.lasts_s)
+                yield name, Observed(outage.lasts_s, f"{duration} without {outage.area.name}", outage.workloads)
             else:
                 yield name, Observed(0.0, "no outage")
 
@@ -168,9 +169,13 @@ class Observer:
         return tuple(self._graph.backends.get(service_vertex(service), ()))
 
     def _nodes_to_lose(self, services: list[str]) -> list[FailureKey]:
-        """Those with all pods, or half of the voters, of a workload that *services* need; in a small cluster, all."""
+        """List the nodes whose failure may take down *services*, most likely first.
+
+        These run all pods, or half the voters, of a workload that the Services depend on. In a small cluster all nodes
+        count.
+        """
         needed = {vertex for name in services for vertex in self._graph.below(service_vertex(name))}
-        shares, own = self.losses.shares(needed), self.losses.shares(needed.intersection(self.first))
-        areas = self.losses.areas if self.pods <= SMALL_PODS and services else shares
-        nodes = (area for area in areas if area.kind == NODE)
-        return sorted(nodes, key=lambda area: (-own.get(area, 0.0), -shares.get(area, 0.0), area))
+        shares, priority_shares = self.losses.shares(needed), self.losses.shares(needed.intersection(self.first))
+        domains = self.losses.areas if self.pods <= SMALL_PODS and services else shares
+        nodes = (domain for domain in domains if domain.kind == NODE)
+        return sorted(nodes, key=lambda domain: (-priority_shares.get(domain, 0.0), -shares.get(domain, 0.0), domain))

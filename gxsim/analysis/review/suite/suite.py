@@ -1,4 +1,4 @@
-"""A suite of placements to compare over time: its file, and each case of it placed."""
+"""Read and validate BenchSuite files, and load their cases from manifests, charts or traces."""
 
 import json
 import re
@@ -43,12 +43,12 @@ from gxsim.model.spec.scenario import Scenario
 from gxsim.util.csv_table import CsvTable
 from gxsim.util.units import listed
 
-FORMER_NAMES: dict[str, str] = {}  # of figures that got a better name, with that name: files keep the former one
+FORMER_NAMES: dict[str, str] = {}  # old metric name to current name; stored files may keep the old one
 
 QUOTED_OR_COMMENT = re.compile(r"""(?<!\w)("(?:[^"\\\n]|\\.)*"|'[^'\n]*')|(?<!\S)#.*""")
 KIND = "BenchSuite"
 ALL_FIGURES = {**FIGURES, **CLOCK_FIGURES, **DISTANCE_FIGURES, SCORE: (HIGHER, "score, in percent")}
-TOLERATED = (*ALL_FIGURES, "quorum", "moved")  # what a tolerance may name
+TOLERATED = (*ALL_FIGURES, "quorum", "moved")  # the metrics that a tolerance may name
 GPU, GPU_MODEL = "alibabacloud.com/gpu-milli", "alibabacloud.com/gpu-card-model"
 NODE_COLUMNS = ("sn", "cpu_milli", "memory_mib", "gpu")
 POD_COLUMNS = ("name", "cpu_milli", "memory_mib", "num_gpu", "gpu_milli")
@@ -57,7 +57,7 @@ MEBIBYTE = 2**20
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BenchCase:
-    """One placement of a suite. Files are relative to the suite's own."""
+    """One placement to measure. File paths are relative to the suite file."""
 
     name: str = spec(doc="Name of the case")
     files: tuple[str, ...] = spec((), doc="Manifests, or one scenario with its starting placement")
@@ -76,14 +76,14 @@ class BenchCase:
     releases: tuple[str, ...] = spec((), doc="Release names of those charts, as for gxsim diff --release")
 
     def absent(self, folder: Path) -> str:
-        """The first of its files that is not there; empty if all are."""
+        """Return the first file of the case that does not exist in *folder*, or an empty string."""
         paths = (*self.files, *self.values, *(path for path in (self.trace_nodes, self.trace_pods) if path))
         return next((path for path in paths if not (folder / path).exists()), "")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BenchSuite:
-    """``kind: BenchSuite``: what is compared, and how far it may drift."""
+    """A ``kind: BenchSuite`` document: the cases to measure, tolerances, expectations and exceptions."""
 
     name: str = spec("suite", doc="Name of the suite")
     cases: tuple[BenchCase, ...] = spec((), doc="Cases to measure; not needed for gxsim diff")
@@ -94,30 +94,32 @@ class BenchSuite:
 
     @property
     def expectations(self) -> list[Expectation]:
-        """``expect``, read."""
+        """The parsed entries of ``expect``."""
         return [*map(read_expectation, self.expect)]
 
 
 class Policy(NamedTuple):
-    """A *suite* for its expectations and exceptions, with its *document*."""
+    """A *suite* used for its expectations and exceptions, with its *document* for error locations."""
 
     suite: BenchSuite
     document: Document
 
 
 def is_suite(path: Path) -> bool:
-    """Whether *path* is a small file that says it is a suite."""
+    """Return True if *path* is a file of at most 1 MiB that declares ``kind: BenchSuite``."""
     is_small = path.is_file() and path.stat().st_size <= MEBIBYTE
     return is_small and has_kind(path, KIND)
 
 
 def has_policy(path: Path) -> bool:
-    """Whether the suite at *path* has expectations or exceptions, be they right or not."""
-    return any(value_at(one.value, ("spec", name)) for one in read([path]) for name in ("expect", "exceptions"))
+    """Return True if the suite at *path* has expectations or exceptions, valid or not."""
+    return any(
+        value_at(document.value, ("spec", name)) for document in read([path]) for name in ("expect", "exceptions")
+    )
 
 
 def has_kind(path: Path, kind: str) -> bool:
-    """Whether the text of the file *path* names *kind* as its own, also where it cannot be read as a document."""
+    """Return True if the text of the file declares *kind*, even if it cannot be parsed."""
     content = path.read_bytes()
     text = content.decode(json.detect_encoding(content), "ignore")
     text = QUOTED_OR_COMMENT.sub(lambda match: match[1] or "", text)
@@ -125,7 +127,7 @@ def has_kind(path: Path, kind: str) -> bool:
 
 
 def read_policy(path: str | Path) -> Policy:
-    """The suite at *path*; raises ScenarioError."""
+    """Read the suite at *path* along with its document. Raises ScenarioError if it is invalid."""
     document = read_one(path)
     return Policy(suite_of(document), document)
 
@@ -135,12 +137,12 @@ class _Metadata(Struct):
 
 
 def read_suite(path: str | Path) -> BenchSuite:
-    """The suite at *path*; raises ScenarioError with file, line and path of what is wrong."""
+    """Read the suite at *path*. Raises ScenarioError with the file, line and field of any problem."""
     return suite_of(read_one(path))
 
 
 def suite_of(document: Document) -> BenchSuite:
-    """The suite in *document*; raises ScenarioError."""
+    """Decode and validate the suite in *document*. Raises ScenarioError if it is invalid."""
     check_header(document, KIND)
     suite: BenchSuite = read_fields(BenchSuite, document, ("spec",))
     names = [case.name for case in suite.cases]
@@ -158,7 +160,7 @@ def suite_of(document: Document) -> BenchSuite:
 
 
 class BenchCaseError(ScenarioError):
-    """A *field* of a case in a BenchSuite is wrong."""
+    """An invalid *field* in one case of a BenchSuite."""
 
     case_name: str
     field: str
@@ -181,15 +183,15 @@ def located_cases(document: Document, suite: BenchSuite) -> Iterator[None]:
         raise document.error(("spec", "cases", index, error.field), error.problem) from None
 
 
-def with_present_names(figures: Mapping[str, float]) -> dict[str, float]:
-    """*figures* of a baseline, a history or a tolerance by the names that they have today."""
-    return {FORMER_NAMES.get(name, name): value for name, value in figures.items()}
+def with_present_names(metrics: Mapping[str, float]) -> dict[str, float]:
+    """Rename the keys of *metrics*, from a baseline, history or tolerance, to the current metric names."""
+    return {FORMER_NAMES.get(name, name): value for name, value in metrics.items()}
 
 
 def _check_tolerance(document: Document, tolerance: Mapping[str, float], path: tuple[str | int, ...]) -> None:
-    for figure in with_present_names(tolerance):
-        if figure not in TOLERATED:
-            raise document.error((*path, figure), f"unknown metric; {unknown_name(figure, TOLERATED)}")
+    for metric in with_present_names(tolerance):
+        if metric not in TOLERATED:
+            raise document.error((*path, metric), f"unknown metric; {unknown_name(metric, TOLERATED)}")
 
 
 def _check_expectations(document: Document, texts: Sequence[str], path: tuple[str | int, ...]) -> None:
@@ -201,7 +203,10 @@ def _check_expectations(document: Document, texts: Sequence[str], path: tuple[st
 
 
 def load_case(case: BenchCase, folder: Path) -> Case:
-    """What *case* places; raises ScenarioError."""
+    """Load the cluster of *case* from files relative to *folder*, then remove nodes and grow it as requested.
+
+    Raises ScenarioError for invalid input.
+    """
     if case.trace_nodes:
         cluster = _trace(folder / case.trace_nodes, folder / case.trace_pods)
         return Case(scenario=Scenario(name=case.name, manifests=()), cluster=cluster, model=Model())
@@ -222,7 +227,7 @@ def load_case(case: BenchCase, folder: Path) -> Case:
 
 
 def _rendered(case: BenchCase, folder: Path) -> Case:
-    """The files of *case*, with kustomizations and charts rendered; errors name its fields in place of options."""
+    """Load the files of *case*, rendering kustomizations and charts. Messages name its fields instead of options."""
     paths, values = ([folder / name for name in names] for names in (case.files, case.values))
     if missing := next((file for file in values if not file.is_file()), None):
         raise BenchCaseError.at(case, "values", f"there is no file {missing}{nearest_file(missing)}")
@@ -236,24 +241,29 @@ def _rendered(case: BenchCase, folder: Path) -> Case:
         if isinstance(last := error.args[-1], Argument) and last.name == "values":
             raise ScenarioError(*error.args[:-1], f"values: [FILE] in the case {case.name}") from None
         raise
-    notes = (replace(one, reason=one.reason.replace("--release", "the field releases")) for one in loaded.notes)
-    notes = (replace(one, reason=one.reason.replace("--values", "the field values")) for one in notes)
+    notes = (replace(note, reason=note.reason.replace("--release", "the field releases")) for note in loaded.notes)
+    notes = (replace(note, reason=note.reason.replace("--values", "the field values")) for note in notes)
     return replace(loaded, notes=tuple(notes))
 
 
 def _with_note_on_classes(case: Case) -> Case:
-    """*case*, which says what ``diff`` would take to exist; baselines hold the figures without these classes."""
+    """Note the StorageClasses that ``diff`` would assume to exist.
+
+    They are not added, because stored baselines were measured without them.
+    """
     with as_part_of_cluster():
         assumed = with_storage_classes(case.cluster)[0].storage_classes
-    if not (names := sorted({one.name for one in assumed} - {one.name for one in case.cluster.storage_classes})):
+    defined = {storage_class.name for storage_class in case.cluster.storage_classes}
+    names = sorted({storage_class.name for storage_class in assumed} - defined)
+    if not names:
         return case
     reason = "not in the case's files, so its pods count as Pending"
     note = Note(category=UNKNOWN, subject=f"StorageClass {listed(names)}", reason=reason, first=True)
-    return replace(case, notes=(*(one for one in case.notes if one != NO_CLASS), note))
+    return replace(case, notes=(*(other for other in case.notes if other != NO_CLASS), note))
 
 
 def _without_nodes(case: Case, names: Sequence[str]) -> Case:
-    """*case* after ``gxsim whatif --remove-node``; where no pod runs yet, all of them are placed anew."""
+    """Remove nodes as ``gxsim whatif --remove-node`` does. If no pod is bound yet, all are placed from scratch."""
     before = after = [*case.objects, *nodes_as_documents(case.cluster.nodes)]
     for edit in edits({"remove_node": names}):
         after = edit.apply(after)
@@ -264,16 +274,18 @@ def _without_nodes(case: Case, names: Sequence[str]) -> Case:
 
 
 def in_order(cluster: Cluster) -> Cluster:
-    """*cluster* with its workloads and pods by name, so that the order of files decides nothing."""
-    workloads = tuple(sorted(cluster.workloads, key=lambda w: (w.namespace, w.kind, w.name)))
+    """Sort the workloads and pods of *cluster* by name, so that the order of files has no effect."""
+    workloads = tuple(
+        sorted(cluster.workloads, key=lambda workload: (workload.namespace, workload.kind, workload.name))
+    )
     pods = tuple(sorted(cluster.pods, key=lambda pod: (pod.template.namespace, pod.name)))
     return replace(cluster, workloads=workloads, pods=pods)
 
 
 def grown(cluster: Cluster, factor: int) -> Cluster:
-    """*cluster* with so many times the nodes and the replicas, and without quotas; DaemonSets follow the nodes."""
+    """Multiply the nodes and replicas of *cluster* by *factor*, and drop its quotas. DaemonSets follow the nodes."""
     nodes = [_copy(node, number) for number in range(factor) for node in cluster.nodes]
-    workloads = tuple(replace(w, replicas=w.replicas * factor) for w in cluster.workloads)
+    workloads = tuple(replace(workload, replicas=workload.replicas * factor) for workload in cluster.workloads)
     return replace(cluster, nodes=tuple(nodes), workloads=workloads, quotas=())
 
 
@@ -288,7 +300,7 @@ def _copy(node: Node, number: int) -> Node:
 
 
 def _trace(nodes: Path, pods: Path) -> Cluster:
-    """A trace of Alibaba's openb format; the GPUs of a node are one pool, counted in thousandths."""
+    """Load a trace in Alibaba's openb format. The GPUs of a node form one pool, counted in thousandths."""
     return Cluster(nodes=_trace_nodes(read_table(nodes, NODE_COLUMNS)), pods=_trace_pods(read_table(pods, POD_COLUMNS)))
 
 
@@ -306,7 +318,7 @@ def _trace_node(name: str, model: str, amounts: tuple[int, int, int]) -> Node:
 
 
 def _trace_pods(table: CsvTable) -> tuple[Pod, ...]:
-    template = cache(_trace_template)  # pods that are alike share one
+    template = cache(_trace_template)  # identical pods share one template
     amounts = map(table.whole_numbers, ("cpu_milli", "memory_mib", "num_gpu", "gpu_milli"))
     columns = zip(table.names("name"), table.texts("gpu_spec", optional=True), *amounts, strict=True)
     return tuple(Pod(name=name, template=template(*described)) for name, *described in columns)
