@@ -1,20 +1,21 @@
-"""The two kinds of error: of the input, and of gxsim itself."""
+"""The exceptions of gxsim: ScenarioError for invalid input, and InvariantError for bugs in gxsim itself."""
 
 import re
 from dataclasses import dataclass
 
-_LONG_NUMBER = re.compile(r"\d(?:,?\d){39,}", re.ASCII)  # no amount has so many digits
+_LONG_NUMBER = re.compile(r"\d(?:,?\d){39,}", re.ASCII)  # no real amount has this many digits
 
 
 class GxsimError(Exception):
-    """Anything gxsim raises on purpose."""
+    """The base class of every exception that gxsim raises deliberately."""
 
 
 @dataclass(frozen=True, slots=True)
 class Argument:
-    """An argument of a public function in the text of an error, with its *value* or one to write.
+    """A reference to an argument of a public function in an error message, optionally with a *value*.
 
-    *function* names the function where not every one has the argument.
+    The command line prints it as the corresponding option. *function* is given if only some functions have the
+    argument.
     """
 
     name: str
@@ -27,11 +28,28 @@ class Argument:
 
 
 class ScenarioError(GxsimError):
-    """The input is wrong; *path* says where, *problem* says what and what to write instead.
+    """The input or an argument is invalid.
 
-    ``path`` reads ``file:line: field.path`` as far as each part is known, or is an argument. The parts of *problem* are
-    joined. ``args`` has all parts, so that the command line can write its options for arguments. What ``add_note``
-    adds, such as a command to run, is printed in lines of its own.
+    Parameters
+    ----------
+    path : str or Argument
+        Where the problem is: ``file:line: field.path`` as far as each part is known, or an argument.
+    *problem : str or Argument
+        What is wrong and how to fix it. The parts are concatenated.
+
+    Attributes
+    ----------
+    path, problem : str
+        The same as text. ``args`` keeps the separate parts, so that the command line can show options instead of
+        arguments. Text attached with ``add_note``, such as a command to run, is printed on separate lines.
+
+    Examples
+    --------
+    >>> try:
+    ...     gxsim.check("shop.yaml", fail_on="sometimes")
+    ... except gxsim.ScenarioError as error:
+    ...     print(error.path)
+    fail_on
     """
 
     def __init__(self, path: str | Argument, *problem: str | Argument):
@@ -52,7 +70,7 @@ class ExpectationError(ScenarioError):
 
 
 def with_short_numbers(text: str) -> str:
-    """*text* with the begin and length of each number that would fill a line: ``999999… (300 digits)``."""
+    """Abbreviate each number of 40 or more digits in *text*, such as ``999999… (300 digits)``."""
     return _LONG_NUMBER.sub(_short_number, text)
 
 
@@ -62,4 +80,12 @@ def _short_number(number: re.Match[str]) -> str:
 
 
 class InvariantError(GxsimError):
-    """gxsim itself is wrong: something that must hold does not."""
+    """An internal consistency check failed. This is a bug in gxsim, not a problem with the input.
+
+    Examples
+    --------
+    Catching ``ScenarioError`` does not hide it:
+
+    >>> issubclass(gxsim.InvariantError, gxsim.ScenarioError)
+    False
+    """

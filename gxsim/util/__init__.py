@@ -1,1 +1,5 @@
-"""Units, random streams, numerical kernels and process helpers. Depends on no other gxsim package."""
+"""General helpers: units, random streams, CSV and file handling, worker processes and numerical ``kernels``.
+
+The modules are independent; ``units`` and ``rng`` are the most used. They import nothing of gxsim outside this package
+except ``errors`` and ``version``.
+"""

@@ -1,4 +1,4 @@
-"""Files that are written whole or not at all: a run that ends early leaves the earlier files as they were."""
+"""Write files atomically, so that an interrupted run leaves the previous files intact."""
 
 import errno
 import os
@@ -11,33 +11,33 @@ from gxsim.errors import ScenarioError
 
 
 def check_folder(folder: Path, subject: Path) -> None:
-    """Raise ScenarioError about *subject* if nothing can be written in *folder*: before the work that takes long.
+    """Raise ScenarioError about *subject* if *folder* is not writable. Call this before long-running work.
 
-    A folder that is missing is made later.
+    A missing folder is fine if it can be created.
     """
     try:
         real = _resolved(folder)
     except OSError as error:
         raise ScenarioError(str(subject), f"cannot be written: {error.strerror}") from None
-    there = next(place for place in (real, *real.parents) if place.exists())
-    if not (there.is_dir() and os.access(there, os.W_OK)):
-        problem = f"no write permission in {there}" if there.is_dir() else f"{there.name} is not a folder"
+    existing = next(place for place in (real, *real.parents) if place.exists())
+    if not (existing.is_dir() and os.access(existing, os.W_OK)):
+        problem = f"no write permission in {existing}" if existing.is_dir() else f"{existing.name} is not a folder"
         raise ScenarioError(str(subject), f"cannot be written: {problem}")
 
 
 def check_not_input(outputs: Iterable[Path], inputs: Iterable[str | Path], remedy: str) -> None:
-    """Raise ScenarioError, which ends with *remedy*, for the first of *outputs* that is one of the files *inputs*."""
+    """Raise ScenarioError, ending with *remedy*, if any of *outputs* is the same file as one of *inputs*."""
     present = [(path, path.stat()) for path in outputs if os.path.isfile(path)]
-    for of_input in map(os.stat, filter(os.path.isfile, inputs if present else ())):
-        for path, of_output in present:
-            if os.path.samestat(of_output, of_input):
+    for input_stat in map(os.stat, filter(os.path.isfile, inputs if present else ())):
+        for path, output_stat in present:
+            if os.path.samestat(output_stat, input_stat):
                 raise ScenarioError(str(path), f"is an input file and would be overwritten; {remedy}")
 
 
 def write_file(path: Path, content: Iterable[bytes], *, private: bool = False) -> None:
-    """Write *content* to *path*, whose folder is made if it is missing; raises ScenarioError if that cannot be.
+    """Write *content* to *path* atomically, creating its folder if needed. Raises ScenarioError on failure.
 
-    Only its owner may read a *private* file.
+    A *private* file is readable only by its owner.
     """
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -51,7 +51,7 @@ def write_file(path: Path, content: Iterable[bytes], *, private: bool = False) -
 
 
 def append_to_file(path: Path, content: bytes) -> None:
-    """Add *content* at the end of *path*, which is made with its folder if missing; raises ScenarioError."""
+    """Append *content* to *path*, creating the file and its folder if needed. Raises ScenarioError on failure."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         with path.open("ab") as file:
@@ -61,11 +61,12 @@ def append_to_file(path: Path, content: bytes) -> None:
 
 
 def write_files(contents: Mapping[Path, Iterable[bytes]], gone: Iterable[Path] = (), *, private: bool = False) -> None:
-    """Write *contents* by path and delete the files *gone*: all of it, or nothing. Raises OSError.
+    """Write *contents* by path and delete the files in *gone*, all or nothing. Raises OSError on failure.
 
-    Each file is complete beside its place before the first is put there. Only its owner may read a *private* one.
+    Every file is fully written to a temporary name before the first is renamed. *private* files are readable only by
+    their owner.
     """
-    contents = {_resolved(path): content for path, content in contents.items()}  # a link goes on to name the file
+    contents = {_resolved(path): content for path, content in contents.items()}  # write through symlinks
     changed = [*contents, *(path for path in gone if path.exists())]
     with ExitStack() as leftovers:
         for path in changed:
@@ -82,7 +83,10 @@ def write_files(contents: Mapping[Path, Iterable[bytes]], gone: Iterable[Path] =
 
 
 def _resolved(path: Path) -> Path:
-    """*path* without links; raises OSError for a loop, for which ``Path.resolve`` has no one way in all versions."""
+    """Resolve the symlinks in *path*.
+
+    Raises OSError for a loop, which ``Path.resolve`` reports differently by version.
+    """
     real = Path(os.path.realpath(path))
     if any(map(os.path.islink, (real, *real.parents))):
         raise OSError(errno.ELOOP, "the path contains a symbolic link loop", str(path))
@@ -94,7 +98,7 @@ def _opened_private(path: str, flags: int) -> int:
 
 
 def _put_in_place(paths: Iterable[Path]) -> None:
-    """Replace each of *paths* by the new file beside it, or delete it if there is none; a failure changes nothing."""
+    """Replace each of *paths* with its temporary file, or delete it if there is none. Roll back on any failure."""
     begun = []
     try:
         for path in paths:
@@ -115,21 +119,21 @@ def _put_in_place(paths: Iterable[Path]) -> None:
         raise
 
 
-def _keep(path: Path, other: Path) -> None:
-    """A second name for the file at *path*, or a copy where the disk knows no links."""
+def _keep(path: Path, backup: Path) -> None:
+    """Back up *path* as *backup*: as a hard link, or as a copy if the file system has none."""
     try:
-        other.hardlink_to(path)
+        backup.hardlink_to(path)
     except OSError:
-        shutil.copy2(path, other)
+        shutil.copy2(path, backup)
 
 
 def _is_written_in_place(path: Path) -> bool:
-    """Whether *path* is a pipe or device such as /dev/stdout, or a file in a folder where no other can be made."""
+    """Return True if *path* cannot be replaced by renaming: a pipe, a device, or a file in a read-only folder."""
     is_device = path.absolute().parts[:2] == (os.sep, "dev") or (path.exists() and not path.is_file())
     return is_device or (path.is_file() and not os.access(path.resolve().parent, os.W_OK))
 
 
-# Names begin with a dot, so that a file is no input if it is left behind.
+# Temporary names start with a dot, so that a leftover file is not read as input.
 def _new(path: Path) -> Path:
     return path.with_name(f".{path.name}.{os.getpid()}")
 

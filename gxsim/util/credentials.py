@@ -163,6 +163,7 @@ def mask_arguments(arguments: Sequence[str]) -> list[str]:
 
 @lru_cache(maxsize=1 << 12)
 def _find_passwords(command: str) -> Sequence[int]:
+    """Return the offsets in *command* at which a known client program takes a password."""
     return sorted(match.start(match.lastindex or 0) for pattern in _COMMANDS for match in pattern.finditer(command))
 
 
@@ -194,6 +195,7 @@ def is_credential(name: str, value: str) -> bool:
 
 @lru_cache(maxsize=1 << 12)
 def _classify_name(name: str) -> _Evidence:
+    """Rate how strongly the *name* of a setting suggests that its value is a credential."""
     if name == "key":  # the field of selectors, tolerations and secretKeyRef
         return _Evidence.NONE
     prefix, _, suffix = name.partition("/")

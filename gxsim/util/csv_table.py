@@ -1,6 +1,6 @@
-"""Parses CSV as programs and spreadsheets save it: any separator, title lines, and numbers in any locale.
+"""Parse CSV as programs and spreadsheets save it: with any separator, title lines, and numbers in any locale.
 
-Every reader of a user's CSV goes through ``parse_table`` and ``CsvTable``.
+All of a user's CSV files are read through ``parse_table`` and ``CsvTable``.
 """
 
 import csv
@@ -33,10 +33,10 @@ _AMOUNT = re.compile(r"(.*?[\d.,])\s*([A-Za-z]+)")  # a number and its unit
 _PER = re.compile(r"(?:/|(?<![a-z])per)[\s_]*([1-9][0-9]{0,5})?[\s_]*([a-z]+)")  # req/min, requests_per_5min
 _SHORT_RATE = re.compile(r"(?<![a-z])(k?)[rqt]p([smh])(?![a-z])")  # rpm, qps, krps
 _PERIODS_S = {"hourly": 3600.0, "daily": 86_400.0}
-_MILLISECONDS_SINCE_1970 = 10**11  # from 1973 on; as seconds this would be the year 5138
-_GAP = re.compile("(?<=\\d)[ '\u00a0\u2009\u202f\u2019](?=\\d{3})")  # between thousands: 1 200, 1'200
-_PLAIN = re.compile(r"\d{1,15}|\d{4,15}\.\d+|\d{1,3}\.(\d\d?|\d{4,})", re.ASCII)  # most numbers, which mean one thing
-_NUMBERS = {  # by decimal sign; the other sign may stand between thousands
+_MILLISECONDS_SINCE_1970 = 10**11  # 1973 or later; as seconds this would be the year 5138
+_GAP = re.compile("(?<=\\d)[ '\u00a0\u2009\u202f\u2019](?=\\d{3})")  # thousands separators, as in 1 200 and 1'200
+_PLAIN = re.compile(r"\d{1,15}|\d{4,15}\.\d+|\d{1,3}\.(\d\d?|\d{4,})", re.ASCII)  # the common, unambiguous numbers
+_NUMBERS = {  # by decimal sign; the other sign may separate thousands
     sign: re.compile(
         rf"[+-]?(\d+([{sign}]\d*)?|[{sign}]\d+)(e[+-]?\d+)?|[+-]?[1-9]\d{{0,2}}([{other}]\d{{3}})+([{sign}]\d*)?",
         re.ASCII | re.IGNORECASE,
@@ -47,10 +47,10 @@ _NUMBERS = {  # by decimal sign; the other sign may stand between thousands
 
 @dataclass(frozen=True, kw_only=True)
 class CsvTable:
-    """The rows under a header, without empty ones: the line of each, and as many cells as the header has.
+    """The non-empty rows below a header, each with its line number and as many cells as the header has.
 
-    ``asked`` are the names of the columns that are looked for, ``field`` the field of the input that names the file.
-    A number such as 1.536 is read by the decimal sign that the other numbers in the ``asked`` columns use.
+    ``asked`` are the columns that the caller wants, and ``field`` is the input field that names the file. An ambiguous
+    number such as 1.536 is read with the decimal sign that the other numbers in the ``asked`` columns use.
     """
 
     file: str
@@ -62,7 +62,7 @@ class CsvTable:
     rows: list[tuple[int, list[str]]] = dataclass_field(default_factory=list)
 
     def texts(self, column: str, *, optional: bool = False) -> list[str]:
-        """The cells of *column*, without blanks around them; empty ones where an *optional* column is not there."""
+        """Return the stripped cells of *column*. If an *optional* column is missing, they are all empty."""
         if optional and not _places(self.header, column):
             return [""] * len(self.rows)
         index = self._index(column)
@@ -81,7 +81,7 @@ class CsvTable:
         return amounts
 
     def names(self, column: str) -> list[str]:
-        """What *column* calls each row; raises ScenarioError for a name given twice, and for a row of sums."""
+        """Return the row names in *column*. Raises ScenarioError for an empty or repeated name, or a total row."""
         lines: dict[str, int] = {}
         for (line, _), name in zip(self.rows, self.texts(column), strict=True):
             if not name:
@@ -99,9 +99,9 @@ class CsvTable:
                 raise self.error(line, f"{name!r} looks like a total row; remove it")
 
     def numbers(self, column: str) -> list[float]:
-        """The numbers in *column*, times among them in seconds.
+        """Return the numbers in *column*, converted to seconds if its name ends in ``_s``.
 
-        Raises ScenarioError with the line of a cell that is none, or a negative one.
+        Raises ScenarioError, with the line, for a cell that is not a non-negative number.
         """
         if column.endswith("_s"):
             return self._in_seconds(column)
@@ -109,22 +109,25 @@ class CsvTable:
         return [self._number(cells[index], column, line) for line, cells in self.rows]
 
     def times_s(self, column: str) -> list[float]:
-        """The times in *column* in seconds, whatever unit ends its name; dates since 1970, also if in milliseconds."""
+        """Return the times in *column* in seconds, converted from the unit in its header.
+
+        Dates and Unix timestamps in milliseconds become Unix seconds.
+        """
         times = self._in_seconds(column)
         is_milli = min(times, default=0) >= _MILLISECONDS_SINCE_1970
         return [time / 1000 for time in times] if is_milli else times
 
     def rates_per_s(self, column: str) -> list[float]:
-        """The rates in *column* per second, whatever time its name divides by, such as ``rpm`` or ``req/min``."""
+        """Return the rates in *column* per second, converted from the unit in its header, such as ``rpm``."""
         unit_s = _period_s(self.title(column).casefold())
         return [rate / unit_s for rate in self.numbers(column)]
 
     def title(self, column: str) -> str:
-        """What the header calls *column*."""
+        """Return the name of *column* as the header spells it."""
         return self.header[self._index(column)]
 
     def whole_numbers(self, column: str) -> list[int]:
-        """The numbers in a *column* that counts something: 12000.0 is 12000."""
+        """Return the integers in *column*, accepting forms such as 12000.0. Raises ScenarioError for a fraction."""
         values = self.numbers(column)
         for (line, _), value in zip(self.rows, values, strict=True):
             if not value.is_integer():
@@ -132,11 +135,11 @@ class CsvTable:
         return [int(value) for value in values]
 
     def dicts(self) -> list[dict[str, str]]:
-        """Each row by the names of the header."""
+        """Return each row as a mapping from header name to cell."""
         return [dict(zip(self.header, cells, strict=True)) for _, cells in self.rows]
 
     def error(self, line: int, problem: str) -> ScenarioError:
-        """The error that names file and *line*."""
+        """Build a ScenarioError that names the file and *line*."""
         place = f"{self.file}:{line}"
         return ScenarioError(self.field, f"{place}: {problem}") if self.field else ScenarioError(place, problem)
 
@@ -147,18 +150,21 @@ class CsvTable:
         return times if unit_s == 1 else [round(time * unit_s, 9) for time in times]
 
     def _index(self, column: str) -> int:
-        found = _places(self.header, column)
-        if len(found) == 1:
-            return found[0]
-        if found:
-            raise self.error(self.header_line, f"column {column!r} appears {len(found)} times in the header")
+        indices = _places(self.header, column)
+        if len(indices) == 1:
+            return indices[0]
+        if indices:
+            raise self.error(self.header_line, f"column {column!r} appears {len(indices)} times in the header")
         names = [name for name in self.header if name]
         close = get_close_matches(column, names, n=1)
         nearest = f"did you mean {close[0]!r}?" if close else f"available columns: {', '.join(map(repr, names))}"
         raise self.error(self.header_line, f"column {column!r}{_unit(column)} not found; {nearest}")
 
     def _number(self, cell: str, column: str, line: int, unit_s: float | None = None) -> float:
-        """The number in *cell*; in a column of times, whose unit is *unit_s*, also a duration or a date."""
+        """Parse *cell* as a non-negative number.
+
+        In a time column with the unit *unit_s*, accept durations and dates.
+        """
         value = self._parse_number(cell, column, line)
         if value is None:
             value = _time_s(cell, dates=not column.startswith("duration")) / unit_s if unit_s else math.nan
@@ -288,14 +294,14 @@ def _lines(text: str, separator: str, *, strict: bool, skip: int = 0) -> Iterato
 
 
 def _without_end(cells: list[str]) -> list[str]:
-    """*cells* without the empty ones at their end, which spreadsheets add."""
+    """Drop the trailing empty *cells*, which spreadsheets add."""
     return cells[: max((i for i, cell in enumerate(cells, 1) if cell), default=0)]
 
 
 def _places(header: Sequence[str], column: str) -> list[int]:
-    """Where *column* stands in *header*: by its exact name, else whatever the letter case and the signs in it.
+    """Return the indices of *column* in *header*: exact matches, or else matches that ignore case and punctuation.
 
-    For a time in seconds, such as ``begin_s``, the same time in another unit will do: ``begin_min``.
+    A column in seconds, such as ``begin_s``, also matches the same name in another unit, such as ``begin_min``.
     """
     exact = [i for i, name in enumerate(header) if name == column]
     alike = exact or [i for i, name in enumerate(header) if name and normalise_name(name) == normalise_name(column)]
@@ -306,21 +312,21 @@ def _places(header: Sequence[str], column: str) -> list[int]:
 
 
 def unit_in(column: str) -> float | None:
-    """The seconds of the unit that ends the name of a *column* of times, such as ``time_min``; None without one."""
+    """Return the seconds per unit for a time column named like ``time_min``; None if its name has no unit."""
     words = normalise_name(column).split("_")
-    if "of" in words[1:]:  # the hour of the day
+    if "of" in words[1:]:  # as in hour_of_day
         words = words[: words.index("of")]
     unit_s = duration_unit_s(words[-1])
     return None if unit_s is None else float(unit_s)
 
 
 def _unit(column: str) -> str:
-    """The unit of the numbers in *column* in brackets, if its name has one."""
+    """Return a bracketed remark on the unit of *column* for error messages; empty if its name has none."""
     return _UNITS.get(column.rpartition("_")[2], "")
 
 
 def _time_s(cell: str, *, dates: bool) -> float:
-    """The seconds of a *cell* with a unit of its own, such as ``10 min``, or since 1970 of *dates*; else NaN."""
+    """Parse a duration such as ``10 min`` into seconds or, if *dates* is set, a date into Unix time; else NaN."""
     try:
         return duration_s(cell)
     except ValueError:
@@ -334,7 +340,7 @@ def _time_s(cell: str, *, dates: bool) -> float:
 
 
 def _form(cell: str, column: str, *, is_time: bool) -> str:
-    """How to write what *cell* seems to mean, as the end of an error."""
+    """Return a hint on how to write *cell*, to append to an error message; empty if there is none."""
     if column.startswith("duration") and _CLOCK_OR_DATE.search(cell):
         return "; use a duration such as 300 or 5m"
     if is_time and _CLOCK_OR_DATE.search(cell):
@@ -343,7 +349,7 @@ def _form(cell: str, column: str, *, is_time: bool) -> str:
 
 
 def normalise_name(name: str) -> str:
-    """*name* in small letters and with one sign between words: ``Begin (s)`` is ``begin_s``, ``begin]_s`` is not."""
+    """Lower-case *name* and join its words with underscores, so that ``Begin (s)`` becomes ``begin_s``."""
     name = _UNIT_IN_BRACKETS.sub(r"_\1", name.casefold())
     return _BETWEEN_WORDS.sub("_", name).strip("_") or name
 
@@ -354,7 +360,7 @@ def _split_unit(cell: str) -> tuple[str, str]:
 
 
 def _readings(cell: str) -> dict[str, float]:
-    """What *cell* means by decimal sign: nothing where it is no number, the same twice for a plain whole number."""
+    """Map each decimal sign under which *cell* is a number to its value. A plain integer has both."""
     if _PLAIN.fullmatch(cell):
         return dict.fromkeys("." if "." in cell else ".,", float(cell))
     cell = _GAP.sub("", cell)
@@ -366,7 +372,7 @@ def _readings(cell: str) -> dict[str, float]:
 
 
 def _period_s(title: str) -> float:
-    """The seconds in which a rate of 1 in the column *title* is one request; 1 where it does not say."""
+    """Return the divisor that converts rates in the column *title* to per second; 1 if it names no period."""
     short = _SHORT_RATE.search(title)
     thousands = 1000 if short and short[1] else 1
     for count, unit in (*_PER.findall(title), ("", short[2] if short else "")):

@@ -1,4 +1,4 @@
-"""Names with wildcards, of which the first that matches holds."""
+"""Match names against an ordered list of glob patterns."""
 
 from collections.abc import Iterable, Iterator
 from fnmatch import fnmatchcase
@@ -7,7 +7,7 @@ WILDCARDS = frozenset("*?[")
 
 
 class Patterns:
-    """Patterns in their order. A look-up costs only those with a wildcard that may be about its namespace."""
+    """An ordered list of glob patterns, indexed so that a lookup tests only those that can match its namespace."""
 
     def __init__(self, patterns: Iterable[str]):
         self._plain: dict[str, list[int]] = {}
@@ -22,16 +22,16 @@ class Patterns:
                 )
 
     def matching(self, name: str) -> Iterator[int]:
-        """The positions of all patterns that match *name*, in no order."""
+        """Yield the positions of all patterns that match *name*, in no particular order."""
         yield from self._plain.get(name, ())
         for namespace in {"", _namespace(name)}:
             yield from (position for position, pattern in self._wild.get(namespace, ()) if fnmatchcase(name, pattern))
 
     def first(self, name: str) -> int | None:
-        """The position of the first pattern that matches *name*."""
+        """Return the position of the first pattern that matches *name*, or None."""
         return min(self.matching(name), default=None)
 
 
 def _namespace(name: str) -> str:
-    """*name* up to and with its first slash; empty without one."""
+    """Return *name* up to and including its first slash; empty if it has none."""
     return name[: name.find("/") + 1]

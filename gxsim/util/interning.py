@@ -1,4 +1,4 @@
-"""What objects of a snapshot have in common is held once: most of a pod is the same as in the one before it."""
+"""Save memory and time on large snapshots by sharing equal parts: most of a pod equals the pod before it."""
 
 from collections.abc import Callable
 from functools import wraps
@@ -8,13 +8,16 @@ from typing import Any, TypeVar, cast
 from msgspec.json import encode
 
 Reader = TypeVar("Reader", bound=Callable[..., Any])
-MOST_KNOWN = 1 << 12  # results that a reader keeps; the objects of one workload follow each other
-# Fields that have few values in a whole cluster, wherever the objects stand.
+MOST_KNOWN = 1 << 12  # cached results per function; a few suffice, as the objects of one workload are adjacent
+# Fields with few distinct values in a whole cluster, which are shared between any objects.
 RECURRING = frozenset({"projected", "resources", "tolerations", "readinessProbe", "livenessProbe", "securityContext"})
 
 
 def once_for_equal(read: Reader) -> Reader:
-    """*read*, which gives the very same result for arguments of the same content: plain values and typed fields."""
+    """Wrap *read* so that arguments with equal content return the identical result.
+
+    Arguments need not be hashable, but must be encodable by msgspec.
+    """
     known: dict[bytes, Any] = {}
 
     @wraps(read)
@@ -31,19 +34,19 @@ def once_for_equal(read: Reader) -> Reader:
 
 
 class SharedParts:
-    """Lets objects hold the parts that they have in common with earlier ones."""
+    """Replaces parts of objects with the equal parts of earlier objects, so that they are stored once."""
 
     def __init__(self) -> None:
         self._previous: dict[str, dict[str, Any]] = {}  # the last object of each kind
         self._known: dict[bytes, Any] = {}
 
     def add(self, obj: dict[str, Any]) -> None:
-        """Put the parts of earlier objects in place of those of *obj* that equal them."""
+        """Replace, in place, the parts of *obj* that equal those of earlier objects."""
         self._share(obj, self._previous.get(obj["kind"], {}))
         self._previous[obj["kind"]] = obj
 
     def _share(self, value: dict[str, Any], earlier: dict[str, Any]) -> None:
-        """Let *value* hold the parts of *earlier* that equal its own and stand in the same place."""
+        """Replace the parts of *value* with those of *earlier* that are equal and at the same path."""
         for key, part in value.items():
             other = earlier.get(key)
             if part == other:
@@ -55,8 +58,8 @@ class SharedParts:
             elif type(part) is dict is type(other):
                 self._share(part, other)
             elif type(part) is list is type(other):
-                for index, (item, other_item) in enumerate(zip(part, other, strict=False)):
-                    if item == other_item:
-                        part[index] = other_item
-                    elif type(item) is dict is type(other_item):
-                        self._share(item, other_item)
+                for index, (element, other_element) in enumerate(zip(part, other, strict=False)):
+                    if element == other_element:
+                        part[index] = other_element
+                    elif type(element) is dict is type(other_element):
+                        self._share(element, other_element)

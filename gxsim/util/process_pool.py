@@ -34,15 +34,15 @@ def in_workers(
 
 @contextmanager
 def without_ctrl_c() -> Iterator[None]:
-    """Keep Ctrl-C, which a terminal sends to every process, from workers that start in here; their parent ends them.
+    """Block SIGINT, so that workers started in this block ignore Ctrl-C and are stopped by their parent instead.
 
-    One that is pressed meanwhile stops this process afterwards.
+    A terminal sends Ctrl-C to every process. One that is pressed meanwhile reaches this process after the block.
     """
     if not hasattr(signal, "pthread_sigmask"):  # Windows
         yield
         return
     for tracker in (resource_tracker, joblib_tracker):
-        tracker.ensure_running()  # its start would let signals through again
+        tracker.ensure_running()  # starting it later would unblock signals
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
     try:
         yield
@@ -65,7 +65,7 @@ def _unpack(packed: bytes) -> Any:
 
 @functools.cache
 def end_with(parent: int) -> None:
-    """End this worker once *parent* is gone, which may be killed for want of memory; joblib leaves it for minutes."""
+    """Exit this worker when the process *parent* is gone, for example after an OOM kill. joblib would wait minutes."""
 
     def watch() -> None:
         while os.getppid() == parent:

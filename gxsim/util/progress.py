@@ -1,4 +1,4 @@
-"""Which step a question is at, for a caller that shows progress; nothing is printed here."""
+"""Track the current step of a command, for callers that display progress. Nothing is printed here."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -10,14 +10,14 @@ LOAD, PLACE, SIMULATE, REPORT = "load", "place", "simulate", "report"
 
 @dataclass
 class Step:
-    """A step and what it works on. *share* says how much of it is done, 0 to 1; another thread may call it."""
+    """A step and its *subject*. *share* returns the completed fraction, and may be called from another thread."""
 
     name: str
     subject: str = ""
     share: Callable[[], float] | None = None
 
     def advance(self, done: float, total: float = 1.0) -> None:
-        """Say that *done* of *total* is done."""
+        """Record that *done* of *total* units are complete."""
         self.share = lambda: done / total if total else 1.0
 
 
@@ -26,8 +26,8 @@ _open_steps: ContextVar[list[Step] | None] = ContextVar("open_steps", default=No
 
 @contextmanager
 def step(name: str, subject: str = "", share: Callable[[], float] | None = None) -> Iterator[Step]:
-    """Mark what is done within as a step. Steps nest; as a decorator it marks each call of a function."""
-    steps = _open_steps.get() or []  # which is thrown away where no caller watches
+    """Mark the enclosed work as a step. Steps nest, and the function also works as a decorator."""
+    steps = _open_steps.get() or []  # discarded if nobody is watching
     steps.append(Step(name, subject, share))
     try:
         yield steps[-1]
@@ -39,16 +39,16 @@ def step(name: str, subject: str = "", share: Callable[[], float] | None = None)
 
 @contextmanager
 def watched() -> Iterator[Callable[[], Step]]:
-    """Yield a function that any thread may ask for the step to show.
+    """Yield a function, callable from any thread, that returns the step to display.
 
-    That is the outermost step which knows its share, since the steps inside it repeat; else the innermost one.
-    Where none is open, a command loads before its first step and reports after it.
+    That is the outermost step with a known share, because the steps inside it repeat, or else the innermost one. Before
+    the first step the command is loading, and after it reporting.
     """
     steps = [Step(LOAD)]
 
     def current() -> Step:
         nested = list(steps)
-        return next((each for each in nested if each.share), nested[-1])
+        return next((candidate for candidate in nested if candidate.share), nested[-1])
 
     token = _open_steps.set(steps)
     try:

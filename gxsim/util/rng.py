@@ -1,7 +1,7 @@
-"""Random numbers of one run: keyed draws for what happens to an object, named streams for long series of numbers.
+"""The random numbers of a run: keyed draws for events of one object, and named streams for long series.
 
-A keyed draw depends on the seed, its purpose, the object's key and a count, never on a row or an order: another object
-in the input, or the same objects in another order, changes nothing for this one.
+A keyed draw depends only on the seed, its purpose, the object's key and a count. Adding or reordering other objects
+does not change it, so a comparison of two inputs does not mistake shifted timings for an effect.
 """
 
 import hashlib
@@ -16,12 +16,12 @@ NO_OBJECT = 0  # the key of draws that belong to the whole control plane
 
 
 def object_key(uid: str, *names: str) -> int:
-    """64 bits that stand for an object: of its ``metadata.uid``, or else of kind, namespace and name."""
+    """Return a 64-bit key for an object: a hash of its ``metadata.uid`` or, without one, of *names*."""
     return _digest("/".join(("uid", uid) if uid else names))
 
 
 def part_key(key: int, *numbers: int) -> int:
-    """64 bits for the part with these numbers of the object with *key*, such as the third pod of a ReplicaSet."""
+    """Return a 64-bit key for a numbered part of the object with *key*, such as the third pod of a ReplicaSet."""
     return _digest("/".join(map(str, (key, *numbers))))
 
 
@@ -30,10 +30,10 @@ def _digest(text: str) -> int:
 
 
 class Streams:
-    """Random numbers of one run, by purpose.
+    """The random numbers of one run, by purpose.
 
-    All of them depend on seed, replication and purpose, so that a new purpose never shifts another one's numbers, and
-    variants of a scenario meet the same draws (common random numbers).
+    They depend on the seed, the replication and the purpose. A new purpose never shifts the numbers of another, and
+    variants of a scenario see the same draws (common random numbers).
     """
 
     def __init__(self, seed: int, replication: int = 0):
@@ -43,20 +43,20 @@ class Streams:
         self._salts: dict[str, int] = {}
 
     def draw(self, purpose: str, keys: NDArray[np.uint64], count: int = 0) -> NDArray[np.float64]:
-        """(keys,) uniform numbers in [0, 1): the *count*-th that each object draws for *purpose*."""
+        """Return one uniform number in [0, 1) per key: the *count*-th that each object draws for *purpose*."""
         return uniforms(self._salt(purpose), keys, count)
 
     def draw_one(self, purpose: str, key: int = NO_OBJECT, count: int = 0) -> float:
-        """The number that ``draw`` has for one object."""
+        """Return the number that ``draw`` gives for a single object."""
         return uniform(self._salt(purpose), int(key), count)
 
     def generator(self, purpose: str, key: int = NO_OBJECT, count: int = 0) -> np.random.Generator:
-        """A new generator for the *count*-th time that an object needs other than uniform numbers for *purpose*."""
+        """Return a new generator for an object's *count*-th use of *purpose*, for distributions other than uniform."""
         words = [int(number) for number in (self._salt(purpose), key, count)]
         return np.random.default_rng(np.random.SeedSequence(words))
 
     def take(self, name: str) -> np.random.Generator:
-        """The generator called *name*; each name is taken once per run."""
+        """Return the generator of the stream *name*. Raises InvariantError if it was already taken in this run."""
         if name in self._taken:
             raise InvariantError(f"random stream {name!r} is requested twice")
         self._taken.add(name)

@@ -1,4 +1,4 @@
-"""Build the commands that answers suggest."""
+"""Build the gxsim command lines that reports suggest."""
 
 from collections.abc import Mapping, Sequence
 

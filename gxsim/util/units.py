@@ -1,8 +1,8 @@
-"""Amounts and times as Kubernetes writes them, read exactly and written back.
+"""Parse and format Kubernetes quantities, durations, dates and counts.
 
-A quantity is a number with a suffix from one of three families: decimal (``100m 2 3k 4G``), binary (``64Mi``)
-or an exponent (``1e3``). Values are exact fractions; nothing passes through a float. Every reader raises
-``ValueError`` with a sentence saying what it expected.
+A quantity is a number with a suffix from one of three families: decimal (``100m 2 3k 4G``), binary (``64Mi``) or an
+exponent (``1e3``). Quantities are exact fractions, and never pass through a float. Every parser raises ``ValueError``
+with a message on what it expected.
 """
 
 import math
@@ -65,7 +65,7 @@ _RATE_UNITS = {"bit": 1 / 8, "bps": 1.0}  # tc's words: bps are bytes per second
 
 
 class TwoMeanings(ValueError):
-    """What a user wrote may mean two things; the text names both."""
+    """The text has two possible meanings, both of which the message names."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,13 +87,13 @@ class Quantity:
 
 
 def read_quantity(text: object) -> Quantity:
-    """Return the quantity a manifest writes as a string or a plain number.
+    """Parse a quantity, given as a string or a number, keeping its suffix family.
 
-    Amounts finer than 1n are rounded up to it, binary amounts stop at 2^63 − 1: both as in the API server.
+    As in the API server, amounts are rounded up to a multiple of 1n, and binary amounts are capped at 2^63 − 1.
     """
     if isinstance(text, bool) or not isinstance(text, str | int | float):
         raise ValueError(f"expected a quantity such as 500m, 2, 64Mi or 1e3, got {text!r}")
-    # Through Decimal, because repr(1e22) would otherwise read as an exponent the file never had.
+    # Convert through Decimal, because repr(1e22) has an exponent that the file did not have.
     return _read_quantity(format(Decimal(repr(text)), "f") if isinstance(text, float) else str(text).strip())
 
 
@@ -122,52 +122,52 @@ def _read_quantity(text: str) -> Quantity:
 
 
 def parse_quantity(text: object) -> Fraction:
-    """Return the exact amount of a quantity."""
+    """Parse a quantity and return its exact value."""
     return read_quantity(text).value
 
 
 def cpu_milli(text: object) -> int:
-    """Return a cpu quantity in millicores, rounded up."""
+    """Parse a CPU quantity into millicores, rounded up."""
     return math.ceil(read_quantity(text).value * 1000)
 
 
 def whole(text: object) -> int:
-    """Return a quantity in whole units (bytes, pods, devices), rounded up."""
+    """Parse a quantity into whole units (bytes, pods, devices), rounded up."""
     return math.ceil(read_quantity(text).value)
 
 
 @lru_cache(maxsize=4096)
 def format_quantity(value: Fraction | int, family: Family = "decimal") -> str:
-    """Return the canonical spelling: no fraction digits, the largest suffix that loses nothing."""
+    """Format *value* canonically: without a fraction, and with the largest suffix that loses no precision."""
     value = Fraction(value)
     if value == 0:
         return "0"
     if family == "binary" and value.denominator == 1 and abs(value) >= 1024:
-        number, power = _strip_factors(int(value), 1024, most=6)
+        number, power = _strip_factors(int(value), 1024, max_power=6)
         return f"{number}{_BINARY_SUFFIX[10 * power] if power else ''}"
-    number, power = _strip_factors(round(value * _NANO), 1000, most=9)
+    number, power = _strip_factors(round(value * _NANO), 1000, max_power=9)
     exponent = 3 * power - 9
     if family == "exponent":
         return f"{number}e{exponent}" if exponent else str(number)
     return f"{number}{_DECIMAL_SUFFIX[exponent]}"
 
 
-def _strip_factors(number: int, base: int, *, most: int) -> tuple[int, int]:
-    """Return the number without its factors of *base*, at most *most* of them, and how many they were."""
+def _strip_factors(number: int, base: int, *, max_power: int) -> tuple[int, int]:
+    """Divide *number* by *base* as often as possible, up to *max_power* times. Return the rest and the count."""
     power = 0
-    while power < most and number % base == 0:
+    while power < max_power and number % base == 0:
         number //= base
         power += 1
     return number, power
 
 
-MOST_S = 10**6 * 366 * 86_400  # nothing lasts longer, and a float could not hold any length
+MOST_S = 10**6 * 366 * 86_400  # a million years; keeps durations within the range of a float
 
 
 def duration_s(text: object) -> float:
-    """Return a duration in seconds: Go's ``1h30m`` and ``250ms``, Prometheus' ``1d``, ``4w``, ``1y``; ``10 min``.
+    """Parse a duration into seconds: Go's ``1h30m`` and ``250ms``, Prometheus' ``1d`` and ``4w``, or ``10 min``.
 
-    ``0`` needs no unit. A leading minus sign is read, as clock skews have one.
+    ``0`` needs no unit. A leading minus sign is accepted, for clock skews.
     """
     if text in ("0", 0) and not isinstance(text, bool):
         return 0.0
@@ -185,7 +185,7 @@ def duration_s(text: object) -> float:
 
 
 def _refuse_two_durations(text: str) -> None:
-    """Raise TwoMeanings for ``1:30``, which may end in minutes or seconds, and for ``1M``: minutes or months."""
+    """Raise AmbiguousValueError for ``1:30`` (hours or minutes first) and ``1M`` (minutes or months)."""
     if match := _COLON.fullmatch(text):
         first, second = map(int, match.groups())
         raise TwoMeanings(f"{text!r} is ambiguous; use {first}h{second}m or {first}m{second}s")
@@ -194,7 +194,7 @@ def _refuse_two_durations(text: str) -> None:
 
 
 def refuse_comma(text: object) -> None:
-    """Raise TwoMeanings for a number with a comma, which begins a fraction here and parts lists or thousands there."""
+    """Raise AmbiguousValueError for a number with a comma, which may be a decimal sign or a separator."""
     match = _COMMA.fullmatch(text.strip()) if isinstance(text, str) else None
     if match:
         whole_part, rest, unit = match.groups()
@@ -203,9 +203,9 @@ def refuse_comma(text: object) -> None:
 
 
 def duration_unit_s(unit: str) -> Fraction | None:
-    """Return the seconds of a unit such as ``h`` or ``minutes``; None for another word.
+    """Return the seconds in a unit such as ``h`` or ``minutes``, or None if it is not a unit.
 
-    ``M`` is none, as it may mean months.
+    ``M`` is not accepted, because it may mean months.
     """
     if unit == "M":
         return None
@@ -214,7 +214,7 @@ def duration_unit_s(unit: str) -> Fraction | None:
 
 
 def clock_s(text: str) -> int:
-    """Return a time of day in seconds from midnight: ``22:10``, ``9:30``, ``09:30:15``, ``2:30 pm``."""
+    """Parse a time of day such as ``22:10``, ``09:30:15`` or ``2:30 pm`` into seconds since midnight."""
     match = _CLOCK.fullmatch(text.strip())
     hours, minutes, seconds = (int(part or 0) for part in match.groups()[:3]) if match else (24, 0, 0)
     half = (match[4] or "").lower() if match else ""
@@ -228,14 +228,14 @@ def clock_s(text: str) -> int:
 
 
 def since_midnight_s(text: object) -> float:
-    """Return the seconds from midnight of a time of day such as ``14:30`` or ``2:30 pm``, or of ``14h30m``."""
-    return (
-        clock_s(text) if isinstance(text, str) and _CLOCK.fullmatch(text.strip()) and text != "0" else duration_s(text)
-    )
+    """Parse a time of day such as ``14:30``, or a duration such as ``14h30m``, into seconds since midnight."""
+    if isinstance(text, str) and _CLOCK.fullmatch(text.strip()) and text != "0":
+        return clock_s(text)
+    return duration_s(text)
 
 
 def day(text: str) -> date:
-    """Return the day that a text such as ``2026-01-31`` or ``2026/01/31`` means."""
+    """Parse a date such as ``2026-01-31`` or ``2026/01/31``. The ambiguous form ``01/02/2026`` is rejected."""
     parts = _SLASHED.fullmatch(text.strip())
     if parts:
         first, second, year = parts.groups()
@@ -249,9 +249,9 @@ def day(text: str) -> date:
 
 
 def own_bytes(text: object) -> int:
-    """Return an amount of bytes in gxsim's own files and options, where ``64 GiB`` means ``64Gi``.
+    """Parse a number of bytes in gxsim's own files and options, where ``64 GiB`` means ``64Gi``.
 
-    Manifests are read by ``whole``, as an API server reads them.
+    Manifests are parsed by ``parse_whole_quantity`` instead, as the API server parses them.
     """
     refuse_comma(text)
     small = _MILLIBYTES.fullmatch(str(text).strip())
@@ -271,7 +271,7 @@ def own_bytes(text: object) -> int:
 
 
 def refuse_missing_unit(value: object) -> None:
-    """Raise TwoMeanings for an amount of bytes that lacks its unit, such as ``64`` for ``64Gi``."""
+    """Raise AmbiguousValueError for a small number of bytes without a unit, such as ``64`` for ``64Gi``."""
     text = str(value).strip()
     number = float(text) if _PLAIN_NUMBER.fullmatch(text) else 0.0
     if 0 < number < 2**20:
@@ -280,7 +280,7 @@ def refuse_missing_unit(value: object) -> None:
 
 
 def bytes_per_s(text: object) -> float:
-    """Return a rate in bytes per second: tc's ``10mbit`` and ``1mbps`` (bytes), or a quantity such as ``2Mi``."""
+    """Parse a rate into bytes per second: tc's ``10mbit`` and ``1mbps`` (bytes), or a quantity such as ``2Mi``."""
     plain = str(text).strip()
     if _PLAIN_NUMBER.fullmatch(plain) and 0 < float(plain) < 1000:
         raise TwoMeanings(f"{plain} without a unit is in bytes per second; did you mean {plain}mbit or {plain}Mi?")
@@ -289,15 +289,15 @@ def bytes_per_s(text: object) -> float:
 
 
 def fraction(text: object) -> float:
-    """Return the fraction that a percentage means: 0.05 for ``5`` and ``5%``. Raises ValueError outside 0 to 100 %."""
-    read = float(str(text).removesuffix("%")) / 100
-    if not 0 <= read <= 1:
+    """Parse a percentage into a fraction: 0.05 for ``5`` or ``5%``. Raises ValueError outside 0 to 100%."""
+    share = float(str(text).removesuffix("%")) / 100
+    if not 0 <= share <= 1:
         raise ValueError(f"expected a percentage from 0 to 100, such as 5 or 5%, got {text!r}")
-    return read
+    return share
 
 
 def human_bytes(amount: float) -> str:
-    """Return bytes as a short text: ``900B``, ``64Mi``, ``1.5Gi``; three significant digits."""
+    """Format bytes to three significant digits: ``900B``, ``64Mi``, ``1.5Gi``."""
     scaled = float(amount)
     suffix = "B"
     for larger in _BINARY:
@@ -309,7 +309,7 @@ def human_bytes(amount: float) -> str:
 
 
 def human_cpu(milli: float) -> str:
-    """Return millicores as a short text: ``250m``, ``1.5``, ``16``."""
+    """Format millicores as ``250m``, ``1.5`` or ``16``."""
     return f"{milli:.0f}m" if abs(milli) < 1000 else f"{milli / 1000:.2f}".rstrip("0").rstrip(".")
 
 
@@ -328,12 +328,15 @@ def exact_duration(seconds: float) -> str:
 
 def duration_argument(seconds: float) -> str:
     """Format in a single unit, to ten digits, for a flag such as ``--for``: ``90s``, ``2h``."""
-    unit, unit_s = ("h", 3600) if not seconds % 3600 else ("m", 60) if not seconds % 60 else ("s", 1)
-    return f"{seconds / unit_s:.10g}{unit}"
+    if not seconds % 3600:
+        return f"{seconds / 3600:.10g}h"
+    if not seconds % 60:
+        return f"{seconds / 60:.10g}m"
+    return f"{seconds:.10g}s"
 
 
 def human_duration(seconds: float) -> str:
-    """Return a duration as a short text: ``45ms``, ``0.3s``, ``42s``, ``5m50s``, ``1h02m``, ``3d04h``, ``inf``."""
+    """Format a duration briefly: ``45ms``, ``0.3s``, ``42s``, ``5m50s``, ``1h02m``, ``3d04h`` or ``inf``."""
     if seconds < 0:
         return f"-{human_duration(-seconds)}"
     if math.isinf(seconds) or math.isnan(seconds):
@@ -356,7 +359,7 @@ def _two_parts(amount: int, size: int, larger: str, smaller: str) -> str:
 
 
 def human_time(seconds: float) -> str:
-    """Return a point on the simulated clock: ``00:05:50``, ``2d 03:04:05.250``."""
+    """Format a time on the simulated clock: ``00:05:50`` or ``2d 03:04:05.250``."""
     milliseconds = round(seconds * 1000)
     if milliseconds < 0:
         return f"-{human_time(-seconds)}"
@@ -369,17 +372,17 @@ def human_time(seconds: float) -> str:
 
 
 def _three_digits(number: float) -> str:
-    """Return a number with three significant digits, never as a power of ten."""
+    """Format *number* to three significant digits, or as a whole number from 1000 up."""
     return f"{number:.0f}" if abs(number) >= 999.5 else f"{number:.3g}"
 
 
 def counted(count: int, noun: str) -> str:
-    """``1 pod``, ``3 pods``, ``no pod``."""
+    """Format a count with its noun: ``1 pod``, ``3 pods`` or ``no pod``."""
     return f"{count or 'no'} {noun}{'s' if count > 1 else ''}"
 
 
 def listed(names: Sequence[str], most: int = 4, conjunction: str = "and") -> str:
-    """``a``, ``a and b``, ``a, b and 5 more``."""
+    """Join *names* for a sentence: ``a``, ``a and b``, or ``a, b and 5 more`` beyond the limit; ``none`` if empty."""
     if len(names) > most:
         shown = max(most - 1, 1)
         names = [*names[:shown], f"{len(names) - shown} more"]

@@ -1,4 +1,4 @@
-"""Types of contiguous arrays that say their element and their number of axes, as compiled code needs both."""
+"""Array types that declare their dtype and number of dimensions, which compiled code needs."""
 
 from typing import Annotated
 
@@ -18,7 +18,7 @@ Flags3 = Annotated[NDArray, np.bool_, 3]
 
 
 def count_up_to(ordered: NDArray, value: float) -> int:
-    """How many of the *ordered* numbers are at most *value*: ``searchsorted`` from the right, for one number."""
+    """Count the *ordered* numbers that are at most *value*, like a scalar ``searchsorted(side="right")``."""
     low, high = 0, len(ordered)
     while low < high:
         middle = (low + high) >> 1

@@ -1,27 +1,27 @@
-"""Which backend a connection goes to: kube-proxy's random chain, or turns."""
+"""Choose the endpoint of each connection as kube-proxy does: randomly (iptables) or round robin (IPVS)."""
 
 import numpy as np
 from numpy.typing import NDArray
 
 
 def chain_pick(uniforms: NDArray, counts: NDArray | int) -> NDArray:
-    """(connections,) position of the endpoint that kube-proxy's iptables chain of ``counts`` rules picks.
+    """Return the endpoint index that an iptables chain of *counts* rules picks for each of *uniforms*.
 
-    The i-th rule of n matches with probability 1/(n − i) and the last always, so that each endpoint has the same share;
-    −1 where there is none: the chain then refuses the connection.
+    Rule i of n matches with probability 1/(n − i), so all endpoints get equal shares. The result is −1 if there is no
+    endpoint, in which case the connection is rejected.
     """
     return np.where(counts > 0, (uniforms * counts).astype(np.int64), -1)
 
 
 def turn_pick(times_s: NDArray, callers: NDArray, counts: NDArray, turns: NDArray) -> NDArray:
-    """(connections,) position of the endpoint where each caller takes turns in order of time, as IPVS does (rr).
+    """Return the endpoint index of each connection when every caller goes round robin in time order (IPVS rr).
 
-    ``counts`` (connections,) endpoints are there at each time; ``turns`` (callers,) is how many connections each caller
-    has made, brought up to date in place. −1 where there is no endpoint.
+    *counts* has the number of endpoints at the time of each connection; the result is −1 where it is 0. *turns* counts
+    the connections of each caller so far, and is updated in place.
     """
     order = np.lexsort((times_s, callers))
     caller = callers[order]
-    first = np.searchsorted(caller, caller)  # of the same caller
+    first = np.searchsorted(caller, caller)  # first connection of the same caller
     turn = np.empty(len(order), np.int64)
     turn[order] = turns[caller] + np.arange(len(order)) - first
     turns += np.bincount(callers, minlength=len(turns))

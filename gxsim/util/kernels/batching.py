@@ -1,4 +1,4 @@
-"""Batches: an outbox that is polled, and blocks that an orderer cuts."""
+"""Batch messages: poll an outbox, and cut blocks as a Hyperledger Fabric orderer does."""
 
 from bisect import bisect_right
 from collections.abc import Sequence
@@ -10,24 +10,24 @@ from numpy.typing import NDArray
 
 
 def polled(created_s: NDArray, polls_s: NDArray, batch: NDArray | int) -> NDArray:
-    """When each row is taken by a poll that takes at most *batch* of the oldest; all arrays sorted.
+    """Return the time at which each row is taken, when every poll takes at most *batch* of the oldest rows.
 
-    (rows,) times; rows that no poll takes are left out at the end. *batch* may differ from poll to poll, 0 for one
-    that does not take place.
+    The times must be sorted. Rows that no poll takes are missing from the end of the result. *batch* may differ per
+    poll, and is 0 for a skipped poll.
     """
-    room = np.cumsum(np.broadcast_to(batch, polls_s.shape))
+    capacity = np.cumsum(np.broadcast_to(batch, polls_s.shape))
     arrived = np.searchsorted(created_s, polls_s, side="right")
-    spare = np.minimum.accumulate(np.minimum(arrived - room, 0)) if len(polls_s) else room
-    taken = room + spare  # by the end of each poll: all that came, or all there was room for since the backlog began
+    spare = np.minimum.accumulate(np.minimum(arrived - capacity, 0)) if len(polls_s) else capacity
+    taken = capacity + spare  # by the end of each poll: all arrivals, or the capacity since the backlog began
     return np.repeat(polls_s, np.diff(taken, prepend=0))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cutting:
-    """The rules of Fabric's block cutter and chain, and what a block costs its leader.
+    """The parameters of Fabric's block cutter and Raft chain, and the time that a block costs the leader.
 
-    A block occupies the log for ``write_s`` and ``write_s_per_byte``, and is committed ``commit_s`` later: of the
-    entry whose ``commit_from_s`` is the last one before, as members come, go and are delayed.
+    Writing a block takes ``write_s`` plus ``write_s_per_byte``. It is committed ``commit_s[i]`` later, where i is the
+    last entry of ``commit_from_s`` not after the write, because the latency changes as members fail or slow down.
     """
 
     batch_timeout_s: float
@@ -40,13 +40,13 @@ class Cutting:
     commit_from_s: tuple[float, ...] = (-np.inf,)
 
     def committed_s(self, written_s: float) -> float:
-        """When a block that has left the leader at *written_s* is committed."""
+        """Return the commit time of a block that the leader finished writing at *written_s*."""
         return written_s + self.commit_s[max(bisect_right(self.commit_from_s, written_s) - 1, 0)]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Blocks:
-    """(blocks,) messages ``first`` to ``end`` - 1, and when each was cut, had left the leader and was committed."""
+    """For each block, its messages ``first`` to ``end`` - 1, and when it was cut, written and committed."""
 
     first: NDArray
     end: NDArray
@@ -57,30 +57,31 @@ class Blocks:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cutter:
-    """What a leader remembers between two spans of time."""
+    """The state of the block cutter, carried from one call of ``cut_blocks`` to the next."""
 
     timer_s: float = np.inf  # when the running batch timer expires
     pending: bool = False  # whether the next message is pending already
-    taking_from_s: float = -np.inf  # no message is taken before
+    taking_from_s: float = -np.inf  # no message is accepted before this time
     log_free_s: float = -np.inf
-    inflight_s: tuple[float, ...] = ()  # when the latest blocks are committed, oldest first
+    inflight_s: tuple[float, ...] = ()  # commit times of the latest blocks, oldest first
 
 
 def cut_blocks(
     arrival_s: NDArray, sizes_bytes: NDArray, rules: Cutting, until_s: float, cutter: Cutter | None = None
 ) -> tuple[Blocks, Cutter]:
-    """Cut messages that arrive in order into blocks, up to *until_s*; what is pending then is in no block.
+    """Cut messages with sorted arrival times into blocks up to *until_s*. Return the blocks and the cutter's state.
 
-    The rules of orderer/common/blockcutter and etcdraft/chain.go: the timer starts with the first pending message and
-    is not restarted; a message larger than the preferred size travels alone; one that would overflow it cuts what is
-    pending and starts the next batch under the old timer; at the most blocks in flight no message is taken.
+    The rules are those of orderer/common/blockcutter and etcdraft/chain.go. The timer starts with the first pending
+    message and is not restarted. A message larger than the preferred size gets its own block. One that would overflow
+    the batch cuts it, and starts the next batch under the old timer. No message is accepted while the maximum number of
+    blocks is in flight.
     """
-    memory = cutter or Cutter()
-    # Views give single numbers as fast as lists do, and cost nothing for the many that are never asked for.
+    state = cutter or Cutter()
+    # Memoryviews index as fast as lists, and cost nothing for the many elements that are never read.
     arrivals: Any = arrival_s.astype(float).data
     sums: Any = np.concatenate([[0], np.cumsum(sizes_bytes)]).data
-    timer, pending, floor = memory.timer_s, memory.pending, memory.taking_from_s
-    free, inflight = memory.log_free_s, list(memory.inflight_s)
+    timer, pending, floor = state.timer_s, state.pending, state.taking_from_s
+    free, inflight = state.log_free_s, list(state.inflight_s)
     rows: list[tuple[int, int, float, float, float]] = []
     first, count = 0, len(arrivals)
     while first < count:
@@ -96,7 +97,7 @@ def cut_blocks(
         if len(inflight) == rules.max_inflight_blocks and inflight[0] > cut:
             floor = max(floor, inflight[0])
         if pending:
-            arrivals[end] = cut  # taken when it cut the batch before it
+            arrivals[end] = cut  # it was accepted when it cut the previous batch
         rows.append((first, end, cut, written, committed))
         first = end
     columns = np.array(rows).reshape(-1, 5).T
@@ -121,11 +122,14 @@ def _next_cut(
     pending: bool,
     floor: float,
 ) -> tuple[int, float, float, bool]:
-    """End and instant of the block that starts at *first*; the timer and whether a message is pending after it."""
+    """Return (end index, cut time, next timer, whether a message is pending) for the block that starts at *first*.
+
+    *sums* are cumulative message sizes, and no message is accepted before the time *floor*.
+    """
     taken = arrivals[first] if pending else max(arrivals[first], floor)
-    full, most_bytes = first + rules.max_message_count, sums[first] + rules.preferred_max_bytes
-    last = full if full < len(arrivals) else len(arrivals)  # no block goes further
-    fits = last if sums[last] <= most_bytes else bisect_right(sums, most_bytes, first, last) - 1  # those before it fit
+    full, max_bytes = first + rules.max_message_count, sums[first] + rules.preferred_max_bytes
+    last = full if full < len(arrivals) else len(arrivals)  # upper bound on the end of the block
+    fits = last if sums[last] <= max_bytes else bisect_right(sums, max_bytes, first, last) - 1  # earlier messages fit
     if fits == first:
         return first + 1, taken, np.inf, False
     timer = min(timer, taken + rules.batch_timeout_s)

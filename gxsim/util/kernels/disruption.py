@@ -1,12 +1,12 @@
-"""First-come first-served stations whose capacity changes, which pause and crash, with a stated meaning for the work.
+"""FIFO queueing stations that change capacity, pause or crash.
 
-At a change the customers in service are those that began and have not left (``start <= time < departure``); those who
-wait keep their order. *work* says what becomes of the first:
+At a disruption, the customers in service are those with ``start <= time < departure``. Waiting customers keep their
+order. *work* says what happens to those in service:
 
-``finished``   they are served to the end, even when servers are taken away
-``resumed``    they stop, and go on with what was left, before anyone else
-``restarted``  they stop, and begin again with their whole service time, before anyone else
-``lost``       they leave unserved, and so do those who wait, unless the queue is *kept*
+``finished``   they complete, even if servers are removed
+``resumed``    they stop, and later continue with their remaining time, ahead of the queue
+``restarted``  they stop, and later start over, ahead of the queue
+``lost``       they leave unserved, and so do the waiting ones unless *keeps_queue* is set
 """
 
 from collections.abc import Sequence
@@ -23,7 +23,7 @@ FINISHED, RESUMED, RESTARTED, LOST = "finished", "resumed", "restarted", "lost"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Disruption:
-    """At *time_s* the station has *servers* from then on; no customer begins before *until_s* (None: at once)."""
+    """From *time_s* on the station has *servers*. No service starts before *until_s*, if that is given."""
 
     time_s: float
     servers: int
@@ -34,7 +34,7 @@ class Disruption:
 
 @dataclass(frozen=True, slots=True)
 class Visits:
-    """(customers,) when each began for the last and for the first time, and when it left; NaN where it never did."""
+    """For each customer, its last start, its departure and its first start (``begun``); NaN if it was not served."""
 
     starts: NDArray
     departures: NDArray
@@ -47,7 +47,7 @@ CUSTOMER = np.dtype([("ident", np.int64), ("lost", bool), *((name, float) for na
 
 
 def customers(idents: NDArray, arrivals: NDArray, services: NDArray) -> NDArray:
-    """(customers,) records of CUSTOMER, none of which has begun; ``left`` is the service still to be had."""
+    """Build CUSTOMER records that have not started yet. Their field ``left`` is the remaining service time."""
     records = np.zeros(len(idents), CUSTOMER)
     records["ident"], records["arrival"], records["service"], records["left"] = idents, arrivals, services, services
     for name in ("start", "begun", "departure"):
@@ -57,9 +57,10 @@ def customers(idents: NDArray, arrivals: NDArray, services: NDArray) -> NDArray:
 
 @dataclass(slots=True)
 class Disrupted:
-    """A station at one moment: *changes* still to come, in order of time; ``advance`` moves on, cut wherever it may be.
+    """The state of a station, with its future *changes* in time order. Results do not depend on how time is split.
 
-    ``waiting`` and ``serving`` are records of CUSTOMER, the first in the order of their turn.
+    ``free`` has the sorted times at which the servers become free. ``waiting`` (in queue order) and ``serving`` are
+    CUSTOMER records.
     """
 
     free: NDArray
@@ -68,7 +69,10 @@ class Disrupted:
     serving: NDArray = field(default_factory=lambda: np.zeros(0, CUSTOMER))
 
     def advance(self, arriving: NDArray, until_s: float = np.inf) -> NDArray:
-        """Who leaves before *until_s*, with the time in ``departure``; *arriving* come before it, in order, too."""
+        """Advance to *until_s*, and return the customers that leave before it.
+
+        *arriving* is sorted and before it too.
+        """
         gone = []
         while self.changes and self.changes[0].time_s < until_s:
             change = self.changes.pop(0)
@@ -86,12 +90,12 @@ class Disrupted:
         return np.concatenate(gone)
 
     def _serve(self, arriving: NDArray, end_s: float, *, side: Literal["left", "right"]) -> None:
-        """Begin the customers that there is time for up to *end_s*; the others wait."""
+        """Start the customers that get a server by *end_s*, and queue the others."""
         queue = np.concatenate([self.waiting, arriving])
         begun = 0
         if len(self.free):
             starts, _ = fifo(queue["arrival"], queue["left"], self.free)
-            begun = int(np.searchsorted(starts, end_s, side=side))  # starts never go back
+            begun = int(np.searchsorted(starts, end_s, side=side))  # starts are sorted
         served = queue[:begun]
         if begun:
             served["start"] = starts[:begun]
@@ -101,7 +105,7 @@ class Disrupted:
         self.waiting, self.serving = queue[begun:], np.concatenate([self.serving, served])
 
     def _change(self, change: Disruption) -> NDArray:
-        """Make the change; who is lost by it."""
+        """Apply *change*, and return the customers that it drops."""
         until_s = change.time_s if change.until_s is None else change.until_s
         if change.work == FINISHED:
             self.free = np.maximum(_resized(self.free, change.servers, until_s), until_s)
@@ -128,7 +132,7 @@ class Disrupted:
 def fifo_disrupted(
     arrivals: NDArray, services: NDArray, servers: int, disruptions: Sequence[Disruption] = ()
 ) -> Visits:
-    """What becomes of every customer of a station of *servers* that meets *disruptions*, in order of time."""
+    """Simulate a FIFO station with *servers* through *disruptions*, which are in time order."""
     station = Disrupted(idle_servers(servers), list(disruptions))
     records = station.advance(customers(np.arange(len(arrivals)), arrivals, services))
     visits = Visits(*(np.full(len(arrivals), np.nan) for _ in range(3)))
@@ -139,7 +143,10 @@ def fifo_disrupted(
 
 
 def _resized(free: NDArray, servers: int, now: float) -> NDArray:
-    """More servers are free at once; fewer are those who get free last: idle ones go first, then the next to finish."""
+    """Return the free times for a new number of *servers*.
+
+    Added ones are free *now*, and the earliest free go first.
+    """
     if servers >= len(free):
         return np.sort(np.concatenate([free, np.full(servers - len(free), now)]))
     return free[len(free) - servers :]

@@ -1,10 +1,9 @@
-"""Raft elections of many groups at once, message by message, with the rules of etcd-io/raft.
+"""Simulate many Raft elections at once, message by message, with the rules of etcd-io/raft.
 
-The same rules as ``raft/voter.py`` for the time between the loss of a leader and the next leader, when there are
-no entries and no heartbeats. Times are integer microseconds, so that ticks fall where they fall. A row of the arrays
-is one group; each step handles the earliest event of every group. A row has per voter what the voter knows, and per
-directed link the one message of each kind that may be under way: a campaign lasts at least an election timeout, which
-the link delay must stay below.
+These are the rules of ``raft/voter.py`` for the time between the failure of a leader and the next election win, when
+there are no entries or heartbeats. Times are integer microseconds, so that tick boundaries are exact. Each array row is
+one group, and each step handles the earliest event of every group. A directed link holds at most one message of each
+kind, so the link delay must stay below the election timeout.
 """
 
 from dataclasses import dataclass, replace
@@ -16,17 +15,18 @@ FOLLOWER, PRE_CANDIDATE, CANDIDATE = 0, 1, 2
 NEVER = np.iinfo(np.int64).max // 4
 NO_MEMBER = -1
 KINDS = 4  # PreVote, Vote, and their responses
-GROUPS_AT_ONCE = 8192  # groups in hand at once: the arrays stay in cache, and few calls do much
+GROUPS_AT_ONCE = 8192  # batch size: small enough for the cache, large enough to amortise numpy calls
 Each = NDArray | int  # a value for each group, or one for all
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Contest:
-    """What one election is fought with; ``delays_us`` is (survivors, survivors), one way, from row to column.
+    """The parameters of an election among the survivors of a leader failure.
 
-    With a first axis (trials, ...) every trial has links of its own.
-    ``voters`` counts the dead too. ``persist_us`` delays what may only leave after a write to disk. ``stale`` marks
-    links whose first message is lost. An election that takes longer than ``give_up_ticks`` has no result.
+    ``delays_us`` has the one-way delays from row to column: (survivors, survivors), or (trials, survivors, survivors)
+    for different links in each trial. ``voters`` includes failed members. ``persist_us`` delays messages that need a
+    disk write first. ``stale`` marks links that lose their first message. An election that takes longer than
+    ``give_up_ticks`` has no result.
     """
 
     voters: int
@@ -44,7 +44,7 @@ class Contest:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Elections:
-    """(trials,) what came out; times since the crash. Without a result: NEVER and NO_MEMBER."""
+    """The outcome of each trial, in microseconds since the crash. One without a result has NEVER and NO_MEMBER."""
 
     first_campaign_us: NDArray
     new_leader_us: NDArray
@@ -52,24 +52,24 @@ class Elections:
     terms: NDArray
 
 
-def elections(contest: Contest, heard_us: NDArray, phases_us: NDArray, rng: np.random.Generator) -> Elections:
-    """Fight one election per row of *heard_us*: when each survivor last heard the leader; (trials, survivors).
+def elections(config: Contest, heard_us: NDArray, phases_us: NDArray, rng: np.random.Generator) -> Elections:
+    """Simulate one election per row of *heard_us* (trials, survivors): when each survivor last heard the leader.
 
-    *phases_us* are the instants, modulo a tick, at which each survivor's clock ticks.
+    *phases_us* are the offsets within a tick at which each survivor's clock ticks.
     """
     trials = len(heard_us)
     times = np.full((3, trials), NEVER)
     terms = np.zeros(trials, np.int64)
     for start in range(0, trials, GROUPS_AT_ONCE):
         rows = slice(start, min(start + GROUPS_AT_ONCE, trials))
-        own = contest if contest.delays_us.ndim == 2 else replace(contest, delays_us=contest.delays_us[rows])
-        _Groups(own, heard_us[rows], phases_us[rows], rng).run(times[:, rows], terms[rows])
+        batch_config = config if config.delays_us.ndim == 2 else replace(config, delays_us=config.delays_us[rows])
+        _Groups(batch_config, heard_us[rows], phases_us[rows], rng).run(times[:, rows], terms[rows])
     leader = np.where(times[1] < NEVER, times[2], NO_MEMBER)
     return Elections(first_campaign_us=times[0], new_leader_us=times[1], leader=leader, terms=terms)
 
 
 def last_heard(
-    contest: Contest,
+    config: Contest,
     delays_us: NDArray,
     rng: np.random.Generator,
     *,
@@ -77,15 +77,15 @@ def last_heard(
     heartbeat_ticks: int = 1,
     proposals_per_tick: int = 0,
 ) -> NDArray:
-    """(trials, survivors) arrival of the last message from a leader of *contest* that crashes at 0 in steady state.
+    """Draw when each survivor receives the last message of a leader that crashes at time 0, as (trials, survivors).
 
-    *delays_us* is (survivors,) from the leader, or (trials, survivors). An idle leader sends heartbeats only. One with
-    a steady load, whose links are the same in every trial, sends each proposal after its own write to disk, and again
-    when a majority has it.
+    *delays_us* from the leader is (survivors,) or (trials, survivors). An idle leader sends only heartbeats. A leader
+    under steady load sends each proposal after its own disk write, and again once a majority has it; its delays must be
+    the same in all trials.
     """
-    tick_us, persist_us = contest.tick_us, contest.persist_us
+    tick_us, persist_us = config.tick_us, config.persist_us
     interval = tick_us // proposals_per_tick if proposals_per_tick else tick_us * heartbeat_ticks
-    back = 1 + (int(delays_us.max()) + contest.jitter_us + persist_us) // interval + (20 if contest.loss else 0)
+    back = 1 + (int(delays_us.max()) + config.jitter_us + persist_us) // interval + (20 if config.loss else 0)
     sent = -rng.integers(0, interval, (trials, 1)) - interval * np.arange(back)  # (trials, back), latest first
     if proposals_per_tick:
         round_trip = np.sort(2 * delays_us + 2 * persist_us)[max(0, (len(delays_us) + 1) // 2 - 1)]
@@ -96,60 +96,64 @@ def last_heard(
     arrives = np.empty((trials, delays_us.shape[-1]), np.int64)
     for survivor in range(delays_us.shape[-1]):
         arrival = sent + delays_us[..., survivor, None]
-        if contest.jitter_us:
-            arrival = arrival + rng.integers(0, contest.jitter_us + 1, sent.shape)
-        if contest.loss:
-            arrival = np.where(rng.random(sent.shape) < contest.loss, -NEVER, arrival)
-        arrives[:, survivor] = arrival.max(axis=1)  # links keep order: the last one never overtakes
+        if config.jitter_us:
+            arrival = arrival + rng.integers(0, config.jitter_us + 1, sent.shape)
+        if config.loss:
+            arrival = np.where(rng.random(sent.shape) < config.loss, -NEVER, arrival)
+        arrives[:, survivor] = arrival.max(axis=1)  # links preserve order
     return arrives
 
 
 def _positions(chosen: NDArray) -> NDArray:
-    """``np.flatnonzero`` for one axis, without its wrappers, which take most of the time once few groups are left."""
+    """Return the indices of True, like ``np.flatnonzero`` but without its overhead, which dominates for few groups."""
     return chosen.nonzero()[0]
 
 
 class _Groups:
-    """Groups in hand; arrays are (groups, survivors) or (groups, links), flattened where rows are picked."""
+    """The state of one batch of groups. Arrays are (groups, survivors) or (groups, links), flattened for indexing."""
 
-    def __init__(self, contest: Contest, heard_us: NDArray, phases_us: NDArray, rng: np.random.Generator):
-        self.contest, self.rng = contest, rng
+    def __init__(self, config: Contest, heard_us: NDArray, phases_us: NDArray, rng: np.random.Generator):
+        self.contest, self.rng = config, rng
         groups, self.size = heard_us.shape
         shape = groups * self.size
         self.links = self.size**2
         self.columns = KINDS * self.links + self.size
-        self.quorum = contest.voters // 2 + 1
-        self.lost_votes = contest.voters - self.quorum  # more refusals than this decide against a campaign
-        self.delays = contest.delays_us.astype(np.int64).ravel()
-        self.has_own_links = contest.delays_us.ndim == 3  # each group
+        self.quorum = config.voters // 2 + 1
+        self.lost_votes = config.voters - self.quorum  # more rejections than this lose a campaign
+        self.delays = config.delays_us.astype(np.int64).ravel()
+        self.has_own_links = config.delays_us.ndim == 3  # each group has its own delays
         self.phase = phases_us.astype(np.int64).ravel()
-        self.reset_tick = (heard_us.ravel() - self.phase) // contest.tick_us
+        self.reset_tick = (heard_us.ravel() - self.phase) // config.tick_us
         self.term = np.zeros(shape, np.int64)
-        self.vote = np.full(shape, self.size, np.int64)  # all voted for the leader that is gone
+        self.vote = np.full(shape, self.size, np.int64)  # all voted for the failed leader
         self.role = np.zeros(shape, np.int8)
         self.leaderless = np.zeros(shape, bool)
         self.timeout = self._drawn(shape)
         self.granted, self.refused = np.zeros(shape, np.int64), np.zeros(shape, np.int64)
-        self.message_terms = np.zeros(groups * KINDS * self.links, np.int64)  # of the messages under way
+        self.message_terms = np.zeros(groups * KINDS * self.links, np.int64)  # of messages in flight
         self.yes = np.zeros(groups * KINDS * self.links, bool)
         self.arrived = np.full(groups * self.links, -NEVER)
-        stale = np.zeros((self.size, self.size), bool) if contest.stale is None else contest.stale
+        stale = np.zeros((self.size, self.size), bool) if config.stale is None else config.stale
         self.stale = np.tile(stale.ravel(), groups)
         self.when = np.full(groups * self.columns, NEVER)
-        self.kind_of, link = np.divmod(np.arange(self.columns), self.links)  # by column; quicker than dividing
+        # lookup tables by column are faster than dividing
+        self.kind_of, link = np.divmod(np.arange(self.columns), self.links)
         self.sender_of, self.to_of = np.divmod(link, self.size)
         voters = np.arange(shape)
         self._set_due(voters // self.size, voters % self.size)
 
     def run(self, times: NDArray, terms: NDArray) -> None:
-        """Handle events until every group has a leader or has given up; fill the results of the groups."""
+        """Handle events until every group has a leader or gives up.
+
+        Fills *times* (first campaign, new leader's time, new leader) and *terms* in place.
+        """
         give_up = self.contest.give_up_ticks * self.contest.tick_us
         when = self.when.reshape(-1, self.columns)
         times[0] = when.min(axis=1)
         groups = np.arange(len(when))
         while len(groups):
-            are_most = 2 * len(groups) > len(when)  # then copying their rows takes longer than searching all
-            column = when.argmin(axis=1)[groups] if are_most else when.take(groups, axis=0).argmin(axis=1)
+            is_mostly_active = 2 * len(groups) > len(when)  # then copying their rows is slower than searching all
+            column = when.argmin(axis=1)[groups] if is_mostly_active else when.take(groups, axis=0).argmin(axis=1)
             event = groups * self.columns + column
             now = self.when[event]
             self.when[event] = NEVER
@@ -159,7 +163,7 @@ class _Groups:
             groups = groups[(now < give_up) & (times[2][groups] == NEVER)]
 
     def _handle(self, groups: NDArray, column: NDArray, now: NDArray) -> tuple[NDArray, NDArray]:
-        """One event per group; returns the groups that have a leader now, and who it is."""
+        """Handle one event per group. Return the groups that elected a leader, and those leaders."""
         kind, sender, to = self.kind_of[column], self.sender_of[column], self.to_of[column]
         if len(due := _positions(kind == KINDS)):
             self._campaign(groups[due], to[due], now[due])
@@ -175,7 +179,7 @@ class _Groups:
     # ---- what voters do -----------------------------------------------------------------------------------------
 
     def _campaign(self, groups: NDArray, node: NDArray, now: NDArray) -> None:
-        """An election timeout has passed."""
+        """Start a pre-vote or a vote at each *node* whose election timeout has expired."""
         if not self.contest.pre_vote:
             self._stand(groups, node, now)
             return
@@ -188,7 +192,7 @@ class _Groups:
         self._ask(groups, node, 0, self.term[at] + 1, now)
 
     def _stand(self, groups: NDArray, node: NDArray, now: NDArray) -> None:
-        """Enter the next term as a candidate and ask for votes."""
+        """Make each *node* a candidate in the next term, and request votes."""
         at = groups * self.size + node
         self.term[at] += 1
         self._reset(groups, node, now)
@@ -197,7 +201,7 @@ class _Groups:
         self._ask(groups, node, 1, self.term[at], now + self.contest.persist_us)
 
     def _request(self, groups: NDArray, sender: NDArray, to: NDArray, real: NDArray, now: NDArray) -> None:
-        """A candidate asks for votes; a voter within its lease ignores it."""
+        """Handle Vote requests, or PreVote where *real* is False. A voter within its leader lease ignores them."""
         at = groups * self.size + to
         message_term = self.message_terms[(groups * KINDS + real) * self.links + sender * self.size + to]
         ahead = message_term > self.term[at]
@@ -225,7 +229,7 @@ class _Groups:
         self._send(groups, to, sender, 2 + real, np.where(granted, message_term, term), granted, leaves)
 
     def _response(self, groups: NDArray, sender: NDArray, to: NDArray, real: NDArray, now: NDArray) -> NDArray:
-        """Count an answer; returns the positions of those that make a leader."""
+        """Count vote responses, and return the positions of those that elect a leader."""
         at = groups * self.size + to
         slot = (groups * KINDS + 2 + real) * self.links + sender * self.size + to
         message_term, yes = self.message_terms[slot], self.yes[slot]
@@ -246,7 +250,7 @@ class _Groups:
     # ---- bookkeeping --------------------------------------------------------------------------------------------
 
     def _reset(self, groups: NDArray, node: NDArray, now: NDArray) -> None:
-        """A follower without a leader, with a fresh election timeout."""
+        """Make each *node* a follower without a leader, with a new random election timeout."""
         if not len(groups):
             return
         at = groups * self.size + node
@@ -258,20 +262,22 @@ class _Groups:
         self._set_due(groups, node)
 
     def _set_due(self, groups: NDArray, node: NDArray) -> None:
+        """Schedule the election timeout of each *node*."""
         at = groups * self.size + node
         due = self.phase[at] + (self.reset_tick[at] + self.timeout[at]) * self.contest.tick_us
         self.when[groups * self.columns + KINDS * self.links + node] = due
 
     def _tick(self, at: NDArray, now: NDArray) -> NDArray:
-        """Number of the voter's latest tick."""
+        """Return the number of the latest tick of the voters at the flat indices *at*."""
         return (now - self.phase[at]) // self.contest.tick_us
 
     def _drawn(self, count: int) -> NDArray:
         return self.rng.integers(self.contest.election_ticks, 2 * self.contest.election_ticks, count)
 
     def _ask(self, groups: NDArray, node: NDArray, kind: int, term: NDArray, leaves: NDArray) -> None:
-        """Send a request to every other survivor."""
-        if not (self.contest.jitter_us and self.contest.loss):  # or draws of both kinds take turns
+        """Send a vote request to every other survivor."""
+        # with both, their random draws must alternate per receiver
+        if not (self.contest.jitter_us and self.contest.loss):
             tos, others = np.nonzero(node != np.arange(self.size)[:, None])
             self._send(groups[others], node[others], tos, kind, term[others], False, leaves[others])
             return
@@ -282,7 +288,7 @@ class _Groups:
     def _send(
         self, groups: NDArray, sender: NDArray, to: Each, kind: Each, term: NDArray, yes: Each, leaves: NDArray
     ) -> None:
-        """Put messages on their links; a link keeps the order of its messages."""
+        """Send messages with delay, jitter and loss. Each link preserves the order of its messages."""
         link = sender * self.size + to
         at = groups * self.links + link
         arrives = leaves + self.delays[at if self.has_own_links else link]

@@ -1,7 +1,7 @@
-"""Growth of stored data over many paths: what accumulates, what retention leaves, when a limit is first met.
+"""Project the growth of stored data over many Monte Carlo paths: accumulation, retention, and when a limit is reached.
 
-A driver is something that grows; a row is a weighted sum of drivers, such as a volume or a disk. Days come last, so
-that one path's days lie side by side: a comparison and a search along them cost a third of a nanosecond per level.
+A driver is a quantity that grows. A row is a weighted sum of drivers, such as a volume or a disk. Days are the last
+axis, so that they are contiguous for each path: comparing and searching then take a third of a nanosecond per value.
 """
 
 from collections.abc import Iterable
@@ -11,13 +11,14 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-WINDOW_DAYS = 32  # about the root of a usual horizon: as many windows as days in one
+WINDOW_DAYS = 32  # about the square root of a typical horizon, which balances windows against days per window
 
 
 def spread(uniform: NDArray, ends: tuple[float, float], distribution: str = "uniform") -> NDArray:
-    """Quantiles of a range at *uniform* (any shape, 0 to 1): evenly between its ends, or
+    """Map *uniform* numbers in [0, 1] to quantiles of a *distribution* over the range *ends*.
 
-    ``triangular``, most likely in the middle, or ``lognormal``, whose P10 and P90 are the ends.
+    ``uniform`` and ``triangular`` (peaking in the middle) stay within the range. For ``lognormal`` the ends are P10 and
+    P90.
     """
     low, high = ends
     if distribution == "lognormal":
@@ -35,11 +36,10 @@ def spread(uniform: NDArray, ends: tuple[float, float], distribution: str = "uni
 def accumulated(
     per_day: NDArray, trend: NDArray, days: NDArray, age: float = 0.0, *, out: NDArray | None = None
 ) -> NDArray:
-    """(paths, days) what has grown since day 0 less *age*, in *out* if that is given; nothing before that.
+    """Return the total growth from *age* days before day 0 until each of *days*, as (paths, days), in *out* if given.
 
-    *per_day* and *trend* are (paths,): the amount per day up to day 0, and the share by which a day's amount exceeds
-    that of the day before from then on. Day d adds per_day · (1 + trend)^(d − 1), so that d days add the geometric sum
-    per_day · ((1 + trend)^d − 1) / trend.
+    *per_day* (paths,) is the daily amount up to day 0. From then on it grows by the fraction *trend* (paths,) each day.
+    Day d adds per_day · (1 + trend)^(d − 1), so d days add per_day · ((1 + trend)^d − 1) / trend.
     """
     before = np.clip(days + age, 0.0, age)
     after = np.maximum(days, 0.0)
@@ -52,10 +52,10 @@ def accumulated(
 
 
 def oldest_kept(days: NDArray, retention: float | None, purge_every: float = 1.0) -> NDArray:
-    """(days,) the day after which data is still there: minus infinity where nothing is removed.
+    """Return for each of *days* the day from which data is still retained; -inf without *retention*.
 
-    Every *purge_every* days what is older than *retention* goes, so that between *retention* and *retention* +
-    *purge_every* days of data are there: a saw.
+    Data older than *retention* days is purged every *purge_every* days, so the retained span is a sawtooth between
+    *retention* and *retention* + *purge_every*.
     """
     if retention is None:
         return np.full(len(days), -np.inf)
@@ -63,12 +63,12 @@ def oldest_kept(days: NDArray, retention: float | None, purge_every: float = 1.0
 
 
 def copied(levels: NDArray, days: NDArray, *, every: float, keep: int) -> NDArray:
-    """(paths, days) the sum of the copies of *levels* (paths, days) that exist on each day.
+    """Return the total size of the backups of *levels* that exist on each day, as (paths, days).
 
-    *days* are whole and consecutive. Copies are taken at multiples of *every* days, not before the first of them, and
-    the last *keep* copies exist. Between two days a level moves in a straight line.
+    *days* are consecutive integers. A backup is taken at each multiple of *every* days from the first day on, and the
+    last *keep* are retained. Levels are interpolated linearly between days.
     """
-    last = np.floor(days / every + 1e-9).astype(int)  # number of the newest copy on each day
+    last = np.floor(days / every + 1e-9).astype(int)  # index of the newest backup on each day
     first = int(np.ceil(days[0] / every - 1e-9))
     moment = np.arange(first, last[-1] + 1) * every - days[0]
     before = np.floor(moment + 1e-9).astype(int)
@@ -77,7 +77,7 @@ def copied(levels: NDArray, days: NDArray, *, every: float, keep: int) -> NDArra
         after = np.minimum(before + 1, len(days) - 1)
         sizes = sizes + (moment - before) * (_columns(levels, after) - sizes)
     keep = min(keep, len(moment))
-    sums = np.empty((len(levels), keep + 1 + len(moment)))  # of the copies so far, from *keep* before the first
+    sums = np.empty((len(levels), keep + 1 + len(moment)))  # running totals, padded with *keep* zeros
     sums[:, : keep + 1] = 0.0
     np.cumsum(sizes, axis=1, out=sums[:, keep + 1 :])
     count = last - first + 1
@@ -85,17 +85,17 @@ def copied(levels: NDArray, days: NDArray, *, every: float, keep: int) -> NDArra
 
 
 def _columns(table: NDArray, columns: NDArray) -> NDArray:
-    """Those *columns* of *table*; a view where they are consecutive, as with daily copies."""
+    """Select *columns* of *table*, as a view if they are consecutive, as with daily backups."""
     is_run = len(columns) and (np.diff(columns) == 1).all()
     return table[:, columns[0] : columns[-1] + 1] if is_run else table.take(columns, axis=1)
 
 
 def first_days(drivers: NDArray, weights: NDArray, limits: NDArray) -> NDArray[np.int32]:
-    """(limits, rows, paths) the first day of weighted sums of drivers at *limits*; the number of days if never.
+    """Return the first day on which each row reaches each limit, as (limits, rows, paths); the number of days if never.
 
-    *drivers* (drivers, paths, days), *weights* (rows, drivers), none below 0, *limits* (limits, rows). Levels are never
-    worked out as a whole: 60 rows over three years of 10 000 paths are 657 million (benchmarks/test_growth.py). Only
-    those windows of days are searched in which the highest levels of a row's drivers add up to a limit.
+    *drivers* is (drivers, paths, days), *weights* is (rows, drivers) and non-negative, and *limits* is (limits, rows).
+    The rows are never computed in full: 60 rows over three years and 10,000 paths are 657 million values
+    (benchmarks/test_growth.py). Only windows of days in which the drivers' maxima add up to a limit are searched.
     """
     _, paths, days = drivers.shape
     first = np.full((len(limits), len(weights), paths), days, np.int32)
@@ -106,27 +106,27 @@ def first_days(drivers: NDArray, weights: NDArray, limits: NDArray) -> NDArray[n
     windows = sliding_window_view(drivers, width, axis=2)
     for row, row_weights in enumerate(weights):
         used = np.flatnonzero(row_weights)
-        times = row_weights[used].tolist()
-        bound = weighted_sum((highest[driver] for driver in used), times, highest.shape[1:])
+        factors = row_weights[used].tolist()
+        bound = weighted_sum((highest[driver] for driver in used), factors, highest.shape[1:])
         to_search = ~(bound < limits[:, row, None, None])  # (limits, paths, windows)
         limit, path = np.nonzero(to_search.any(axis=2))
         while len(path):
             window = to_search[limit, path].argmax(axis=1)
             start = starts[window]
-            level = weighted_sum((windows[driver, path, start] for driver in used), times, (len(path), width))
+            level = weighted_sum((windows[driver, path, start] for driver in used), factors, (len(path), width))
             met = level >= limits[limit, row, None]
-            found = met.any(axis=1)
-            first[limit, row, path] = np.where(found, start + met.argmax(axis=1), days)
-            if found.all():
+            is_reached = met.any(axis=1)
+            first[limit, row, path] = np.where(is_reached, start + met.argmax(axis=1), days)
+            if is_reached.all():
                 break
             to_search[limit, path, window] = False
-            going_on = ~found & to_search[limit, path].any(axis=1)
-            limit, path = limit[going_on], path[going_on]
+            is_unresolved = ~is_reached & to_search[limit, path].any(axis=1)
+            limit, path = limit[is_unresolved], path[is_unresolved]
     return first
 
 
 def weighted_sum(levels: Iterable[NDArray], weights: Iterable[float], shape: tuple[int, ...]) -> NDArray:
-    """The sum of *levels* of this *shape*, each times its weight, added in their order."""
+    """Sum *levels*, arrays of this *shape*, each multiplied by its weight, in the given order."""
     total = np.zeros(shape)
     for level, weight in zip(levels, weights, strict=True):
         total += level if weight == 1.0 else level * weight

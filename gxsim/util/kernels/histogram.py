@@ -1,11 +1,11 @@
-"""Many histograms of durations at once, on the float's own logarithmic scale: no logarithm is taken."""
+"""Log-scale histograms of durations. Bins come from the bits of the float, so no logarithm is computed."""
 
 import math
 
 import numpy as np
 from numpy.typing import NDArray
 
-LEAST_EXPONENT, MOST_EXPONENT = -17, 17  # 8 us to 36 h; what lies outside counts as the nearest
+LEAST_EXPONENT, MOST_EXPONENT = -17, 17  # 8 µs to 36 h; values outside go to the nearest bin
 MANTISSA_BITS = 6
 BINS = (MOST_EXPONENT - LEAST_EXPONENT) << MANTISSA_BITS
 _SHIFT = 52 - MANTISSA_BITS
@@ -13,12 +13,12 @@ _FIRST = int(np.float64(2.0**LEAST_EXPONENT).view(np.int64)) >> _SHIFT
 
 
 def bins_of(durations_s: NDArray) -> NDArray:
-    """(values,) the bin of each duration: its exponent and the first bits of its mantissa."""
+    """Return the bin of each duration, made of its exponent and the leading bits of its mantissa."""
     return ((np.ascontiguousarray(durations_s).view(np.int64) >> _SHIFT) - _FIRST).clip(0, BINS - 1)
 
 
 def bin_of(duration_s: float) -> int:
-    """The same of one duration."""
+    """Return the bin of a single duration, like ``bin_indices``."""
     mantissa, exponent = math.frexp(min(max(duration_s, 2.0**LEAST_EXPONENT), 2.0**MOST_EXPONENT))
     return min(
         ((exponent - 1 - LEAST_EXPONENT) << MANTISSA_BITS) + int((2 * mantissa - 1) * 2**MANTISSA_BITS), BINS - 1
@@ -26,12 +26,12 @@ def bin_of(duration_s: float) -> int:
 
 
 def edges_s() -> NDArray:
-    """(BINS + 1,) where bins begin and end; each is at most 1/64 wider than its beginning."""
+    """Return the BINS + 1 bin edges in seconds. A bin's width is at most 1/64 of its lower edge."""
     return ((np.arange(BINS + 1) + _FIRST) << _SHIFT).view(np.float64)
 
 
 def quantile(counts: NDArray, probability: float) -> NDArray:
-    """(...,) durations within 0.8 % from counts (..., BINS); NaN where there are none."""
+    """Estimate a quantile in seconds, within 0.8%, from each histogram in *counts* (..., BINS); NaN if it is empty."""
     total = counts.sum(axis=-1)
     rank = np.maximum(np.ceil(probability * total), 1)
     bin_ = (np.cumsum(counts, axis=-1) < rank[..., None]).sum(axis=-1)

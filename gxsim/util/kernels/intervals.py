@@ -1,4 +1,4 @@
-"""Step functions given by their change-points: combining, counting, measuring."""
+"""Combine, evaluate and measure step functions that are given by their change points."""
 
 from collections.abc import Iterable, Sequence
 
@@ -6,14 +6,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 Changes = tuple[NDArray, NDArray, NDArray]  # times_s, rows, values; each sorted by time
-MANY = 1000  # values, from which on a quick look at all of them costs little beside the pass that it may spare
+MANY = 1000  # array size from which checking for a shortcut costs little compared with the work it may save
 
 
 def combine(changes: list[Changes], blanks: list[float]) -> tuple[NDArray, NDArray, NDArray]:
-    """Merge the change-points of several quantities of the same rows.
+    """Merge the change points of several quantities of the same rows.
 
-    Returns ``times_s`` and ``rows`` (points,), sorted by row and then time, one point per row and time, and ``values``
-    (points, quantities): what holds from that time on; a quantity that has not changed yet has its blank.
+    Returns times and rows, both (points,), sorted by row and then time with one point per row and time, and the values
+    (points, quantities) that hold from each point on. A quantity that has not changed yet has its entry in *blanks*.
     """
     times = np.concatenate([c[0] for c in changes])
     rows = np.concatenate([c[1] for c in changes])
@@ -33,9 +33,9 @@ def combine(changes: list[Changes], blanks: list[float]) -> tuple[NDArray, NDArr
 
 
 def steps(times_s: NDArray, rows: NDArray, holds: NDArray) -> tuple[NDArray, NDArray, NDArray]:
-    """Turn a condition per point (sorted by row, then time) into +1 and -1 steps: times, rows and steps.
+    """Convert a condition at each point (sorted by row, then time) into +1 and -1 steps. Return times, rows and steps.
 
-    Before its first point a row's condition does not hold.
+    The condition is False before a row's first point.
     """
     before = np.zeros(len(holds), bool)
     before[1:] = holds[:-1]
@@ -46,7 +46,7 @@ def steps(times_s: NDArray, rows: NDArray, holds: NDArray) -> tuple[NDArray, NDA
 
 
 def count(times_s: NDArray, step: NDArray) -> tuple[NDArray, NDArray]:
-    """Sum steps into a level: distinct times and the level from each on, sorted by time."""
+    """Accumulate steps into a level. Return the sorted distinct times, and the level from each on."""
     order = times_s.argsort()
     times_s, is_last = times_s[order], np.ones(len(order), bool)
     is_last[:-1] = times_s[1:] != times_s[:-1]
@@ -54,12 +54,15 @@ def count(times_s: NDArray, step: NDArray) -> tuple[NDArray, NDArray]:
 
 
 def at(times_s: NDArray, levels: NDArray, when_s: NDArray | float, blank: float = 0) -> NDArray:
-    """The level that holds at each of *when_s*; *blank* before the first change."""
+    """Return the level that holds at each of *when_s*, or *blank* before the first change."""
     return looked_up(times_s, np.concatenate(([blank], levels)), when_s)
 
 
 def looked_up(times_s: NDArray, levels: NDArray, when_s: NDArray | float) -> NDArray:
-    """For each of *when_s* the entry of *levels* (changes + 1,) whose index is how many *times_s* are not after it."""
+    """Return for each of *when_s* the entry of *levels* that holds then.
+
+    *levels* has one more entry than the sorted *times_s*; the first holds before any change.
+    """
     if isinstance(when_s, np.ndarray) and when_s.size >= MANY and (low_s := when_s.min()) <= (high_s := when_s.max()):
         first, last = np.searchsorted(times_s, (low_s, high_s), side="right")
         if first == last:
@@ -68,14 +71,14 @@ def looked_up(times_s: NDArray, levels: NDArray, when_s: NDArray | float) -> NDA
 
 
 def running_max(values: NDArray) -> NDArray:
-    """The highest so far along the first axis; that may be *values* itself, if they never fall."""
+    """Return the running maximum along the first axis. This may be *values* itself, if it never decreases."""
     if values.size >= MANY and (values[1:] >= values[:-1]).all():
         return values
     return np.maximum.accumulate(values)
 
 
 def durations(times_s: NDArray, end_s: float) -> NDArray:
-    """How long the level of each change-point holds, up to *end_s*."""
+    """Return how long the level at each change point holds, up to *end_s*."""
     edges_s = np.concatenate((times_s, [end_s]))
     return np.maximum(edges_s[1:] - edges_s[:-1], 0.0)
 
@@ -86,14 +89,14 @@ def total_duration_s(intervals: Iterable[Sequence[float]]) -> float:
 
 
 def runs(holds: NDArray) -> tuple[NDArray, NDArray]:
-    """First and past-the-end index of each unbroken run of True."""
+    """Return the start and exclusive end indices of each run of True in *holds*."""
     padded = np.concatenate(([False], holds.astype(bool), [False]))
     edges = (padded[1:] != padded[:-1]).nonzero()[0]
     return edges[::2], edges[1::2]
 
 
 def bursts(times_s: NDArray, gap_s: float) -> tuple[NDArray, NDArray]:
-    """First and past-the-end index of each burst: sorted times of which none lies *gap_s* after the one before."""
+    """Split sorted times at gaps of at least *gap_s*. Return the start and exclusive end index of each burst."""
     if not len(times_s):
         return np.empty(0, np.int64), np.empty(0, np.int64)
     first = np.flatnonzero(np.concatenate([[True], np.diff(times_s) >= gap_s]))
@@ -101,7 +104,7 @@ def bursts(times_s: NDArray, gap_s: float) -> tuple[NDArray, NDArray]:
 
 
 def _starts(rows: NDArray) -> NDArray:
-    """True at the first point of each row."""
+    """Return a mask of the first point of each row."""
     starts = np.ones(len(rows), bool)
     starts[1:] = rows[1:] != rows[:-1]
     return starts

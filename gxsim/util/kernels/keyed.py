@@ -1,8 +1,8 @@
-"""Random numbers that belong to a request, not to the order of evaluation: a hash of purpose and request.
+"""Counter-based random numbers: each is a hash of a purpose and a request ID, independent of evaluation order.
 
-What is drawn for a request is the same however time is cut, in whatever order requests are looked at, and when a piece
-of time is evaluated again. The hash is the finaliser of SplitMix64 (Steele, Lea and Flood 2014), which is what seeds
-many a generator; a purpose is a *salt* taken from a named stream.
+A request gets the same draws however time is split, in whatever order requests are handled, and when a span is
+evaluated again. The hash is the finaliser of SplitMix64 (Steele, Lea and Flood 2014). A purpose is identified by a
+*salt*, which is drawn from a named stream.
 """
 
 import numpy as np
@@ -10,21 +10,21 @@ from numpy.typing import NDArray
 
 from gxsim.util.kernels.service_times import balanced_share, erlang_phases, lognormal_sigma, usual
 
-MOST_PHASES = 1000  # of an Erlang distribution that are drawn one by one
+MOST_PHASES = 1000  # Erlang phases that are drawn one by one
 GOLDEN = np.uint64(0x9E3779B97F4A7C15)
 MIX = ((np.uint64(30), np.uint64(0xBF58476D1CE4E5B9)), (np.uint64(27), np.uint64(0x94D049BB133111EB)))
-DRAW = 0xD1B54A32D192ED03  # keeps the draws of one request apart
+DRAW = 0xD1B54A32D192ED03  # separates the draws of one request
 LAST_SHIFT, TO_53_BITS = np.uint64(31), np.uint64(11)
-CHUNK = 16_384  # stays in the cache from one step of the hash to the next: three times as fast as all at once
+CHUNK = 16_384  # fits in the cache between hash steps, which is three times as fast as one pass
 
 
 def salt_of(rng: np.random.Generator) -> int:
-    """A purpose, from its own stream."""
+    """Draw the salt for a purpose from its stream."""
     return int(rng.integers(2**63))
 
 
 def uniforms(salt: int, idents: NDArray, draw: int = 0) -> NDArray[np.float64]:
-    """(requests,) numbers in [0, 1) of the *draw*-th kind for this purpose."""
+    """Return one uniform number in [0, 1) per ID in *idents*. Each value of *draw* gives an independent set."""
     out = np.empty(len(idents))
     start = np.uint64((salt + draw * DRAW) % 2**64)
     hashed = np.empty(min(CHUNK, len(idents)), np.uint64)
@@ -46,7 +46,7 @@ def uniforms(salt: int, idents: NDArray, draw: int = 0) -> NDArray[np.float64]:
 
 
 def uniform(salt: int, ident: int, draw: int = 0) -> float:
-    """The same for one request, for loops."""
+    """Return the number that ``uniforms`` gives for a single ID, for use in loops."""
     hashed = (int(ident) * int(GOLDEN) + salt + draw * DRAW) % 2**64
     for shift, factor in MIX:
         hashed = (hashed ^ (hashed >> int(shift))) * int(factor) % 2**64
@@ -54,7 +54,7 @@ def uniform(salt: int, ident: int, draw: int = 0) -> float:
 
 
 def exponentials(salt: int, idents: NDArray, draw: int = 0) -> NDArray[np.float64]:
-    """(requests,) exponential numbers of mean 1, by inversion."""
+    """Return one exponentially distributed number with mean 1 per ID, by inversion."""
     drawn = uniforms(salt, idents, draw)
     np.subtract(1.0, drawn, out=drawn)  # in (0, 1]
     np.log(drawn, out=drawn)
@@ -70,10 +70,10 @@ def service_times_of(
     distribution: str = "auto",
     samples: NDArray | None = None,
 ) -> NDArray[np.float64]:
-    """(requests,) what ``service_times`` draws, for each request its own."""
+    """Return one service time in seconds per ID, from the same distributions as ``service_times``."""
     kind = usual(scv) if distribution == "auto" else distribution
     if kind == "erlang" and erlang_phases(scv) > MOST_PHASES:
-        kind = "lognormal"  # of the same mean and variance; both are all but normal by then
+        kind = "lognormal"  # same mean and variance; both are nearly normal by then
     if kind == "deterministic":
         return np.full(len(idents), mean_s)
     if kind == "exponential":

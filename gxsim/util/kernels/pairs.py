@@ -1,4 +1,4 @@
-"""A value for each pair of many things that stand in few groups, without the square array of all of them."""
+"""Store a value for every pair of many objects that fall into few groups, without a full square matrix."""
 
 from typing import NamedTuple
 
@@ -7,19 +7,19 @@ from numpy.typing import NDArray
 
 
 class ByGroups(NamedTuple):
-    """``group`` (things,) of each, the values ``between`` (groups, groups), and that of each with ``itself``."""
+    """The ``group`` index of each object, the values ``between`` groups, and the value of an object with ``itself``."""
 
     group: NDArray
     between: NDArray
     itself: float
 
 
-Pairs = NDArray | ByGroups  # (things, things)
+Pairs = NDArray | ByGroups  # (objects, objects)
 
 
-def among(pairs: Pairs, things: NDArray) -> NDArray:
-    """(things, things) the values of all pairs of *things*, which are positions."""
+def among(pairs: Pairs, indices: NDArray) -> NDArray:
+    """Return the square matrix of values between the objects at *indices*."""
     if not isinstance(pairs, ByGroups):
-        return pairs[np.ix_(things, things)]
-    group, position = pairs.group[things], things % len(pairs.group)
+        return pairs[np.ix_(indices, indices)]
+    group, position = pairs.group[indices], indices % len(pairs.group)
     return np.where(position[:, None] == position, pairs.itself, pairs.between[np.ix_(group, group)])

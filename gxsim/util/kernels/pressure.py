@@ -1,38 +1,37 @@
-"""What a kubelet does when its node runs short: thresholds, the condition, image collection, the order of evictions.
+"""The kubelet's rules under node pressure: eviction thresholds, the node condition, image GC and eviction order.
 
-From the kubelet's eviction manager (``pkg/kubelet/eviction``) and its image garbage collector (``pkg/kubelet/images``).
-The same rules hold for every resource it watches; amounts may be bytes of memory, bytes of disk, or inodes.
+They apply alike to memory, disk space and inodes. Sources: ``pkg/kubelet/eviction`` and ``pkg/kubelet/images``.
 """
 
 import numpy as np
 from numpy.typing import NDArray
 
-CRITICAL_PRIORITY = 2_000_000_000  # of system-cluster-critical and above: such pods are never evicted
+CRITICAL_PRIORITY = 2_000_000_000  # system-cluster-critical and above; such pods are never evicted
 
 
-def starved(available: NDArray, least: NDArray, reclaim: NDArray, met: NDArray) -> NDArray:
-    """Whether the threshold is met, for any number of nodes; *met* is what this said at the look before.
+def starved(available: NDArray, minimum: NDArray, reclaim: NDArray, met: NDArray) -> NDArray:
+    """Return a mask of the nodes whose hard eviction threshold is met. *met* is the previous result.
 
-    It is met below *least* (eviction-hard), and once met it stays so until the minimum reclaim is there too: K3s asks
-    for 15 % of a disk after less than 5 % were left.
+    The threshold is met below *minimum*, and stays met until the minimum *reclaim* is available too. For example, K3s
+    needs 15% of a disk free once less than 5% was left.
     """
-    return available < least + np.where(met, reclaim, 0.0)
+    return available < minimum + np.where(met, reclaim, 0.0)
 
 
 def threshold(share: float, capacity: NDArray | float) -> NDArray:
-    """A threshold written as a share of *capacity*, in whole units, rounded down as the kubelet does."""
+    """Convert a threshold given as a *share* of *capacity* to whole units, rounding down as the kubelet does."""
     return np.floor(share * np.asarray(capacity, float))
 
 
 def condition(starved_now: bool, last_starved_s: float, now: float, transition_s: float) -> bool:
-    """Whether the node says so: while it is starved, and for a transition period from when it last was."""
+    """Return True if the node reports pressure: while the threshold is met, and for *transition_s* afterwards."""
     return starved_now or now - last_starved_s < transition_s
 
 
 def collected_bytes(
     used_bytes: NDArray, disk_bytes: NDArray, unused_image_bytes: NDArray, *, high_share: float, low_share: float
 ) -> NDArray:
-    """What image garbage collection frees at one look: nothing below the high share, else down to the low one."""
+    """Return the bytes that one image GC pass frees: none below *high_share*, else down to *low_share* if it can."""
     excess = np.where(used_bytes >= high_share * disk_bytes, used_bytes - low_share * disk_bytes, 0.0)
     return np.minimum(np.maximum(excess, 0.0), unused_image_bytes)
 
@@ -40,11 +39,11 @@ def collected_bytes(
 def eviction_order(
     usage: NDArray, request: NDArray, priority: NDArray, *, exempt: NDArray | None = None
 ) -> NDArray[np.intp]:
-    """Positions of pods in the order in which a kubelet that lacks a resource evicts them.
+    """Return the indices of pods in the order in which the kubelet evicts them to reclaim a resource.
 
-    Pods that use more of it than they request go first, then the lower priority, then the larger usage over the
-    request (``rankMemoryPressure``, ``rankDiskPressureFunc``). Of a disk, *usage* is what a pod writes to its
-    containers' own layers, logs and emptyDirs. Critical pods and those marked *exempt* (static ones) are left out.
+    Pods that exceed their request go first, then lower priority, then larger excess (``rankMemoryPressure``,
+    ``rankDiskPressureFunc``). For a disk, *usage* covers writable layers, logs and emptyDirs. Critical pods and
+    *exempt* (static) pods are left out.
     """
     over = usage - request
     order = np.lexsort((-over, priority, ~(over > 0)))

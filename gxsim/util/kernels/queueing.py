@@ -1,8 +1,8 @@
-"""First-come first-served stations, exactly: every start is what an event loop computes from the same draws.
+"""Exact FIFO queueing stations: every start time is bit-identical to what an event loop would compute.
 
-Absolute times throughout, so that ``start = max(arrival, earliest free server)`` and ``departure = start + service``
-are the very additions an event loop makes. The state of a station is the sorted times at which its servers get free
-(Kiefer and Wolfowitz 1955); idle servers have times in the past, ``-inf`` for one that never served.
+Times are absolute, so ``start = max(arrival, earliest free server)`` and ``departure = start + service`` are the same
+additions that an event loop makes. The state of a station is the sorted times at which its servers become free (Kiefer
+and Wolfowitz 1955). Idle servers have times in the past, or ``-inf`` if they have never served.
 """
 
 from bisect import insort
@@ -13,26 +13,26 @@ import numpy as np
 from numpy.typing import NDArray
 
 IDLE = -np.inf
-SEGMENTS = 8  # parts of a chunk after which a repeated pass looks whether it has coupled with the pass before
-MOST_PASSES = 24  # near saturation the queue never forgets: then the plain loop is faster
-FEWEST_LANES, SHORTEST = 16, 64  # below that a numpy call costs more than it does
-FEW_SERVERS = 32  # up to which a compiled loop is quicker than a look whether any customer waits
-MOST_EXCHANGED = 8  # servers up to which two numpy calls for each are quicker than a copy of all
-FIRST_CUSTOMERS = 1024  # most stations that queue at all do so among these
+SEGMENTS = 8  # checkpoints per chunk at which a repeated pass tests whether it has converged with the previous one
+MOST_PASSES = 24  # near saturation chunks do not converge, and the plain loop is faster
+FEWEST_LANES, SHORTEST = 16, 64  # below these sizes numpy's call overhead dominates
+FEW_SERVERS = 32  # up to this many, the compiled loop is faster than testing whether anyone waits
+MOST_EXCHANGED = 8  # up to this many servers, two numpy calls each are faster than copying all
+FIRST_CUSTOMERS = 1024  # most stations that queue at all do so within this many customers
 
-Loop = Callable[[NDArray, NDArray, NDArray, int, bool], tuple[NDArray, NDArray]]  # as `plain_loop`
+Loop = Callable[[NDArray, NDArray, NDArray, int, bool], tuple[NDArray, NDArray]]  # the signature of plain_loop
 
 
 def idle_servers(servers: int) -> NDArray[np.float64]:
-    """(servers,) the state of a station that has never served."""
+    """Return the state of a station whose *servers* have never served."""
     return np.full(servers, IDLE)
 
 
 def fifo_rows(arrivals: NDArray, services: NDArray, free: NDArray) -> NDArray:
-    """(steps, lanes) starts of stations with as many servers as *free* has rows, one station per lane.
+    """Return the start times (steps, lanes) of independent stations, one per lane.
 
-    ``free`` (servers, lanes) is sorted downwards (first row earliest) and is brought up to date in place. A customer
-    with arrival ``-inf`` and service 0 changes nothing: padding.
+    *free* (servers, lanes) is sorted with the earliest time in the first row, and is updated in place. A customer with
+    arrival ``-inf`` and service 0 has no effect, and serves as padding.
     """
     starts = np.empty_like(arrivals)
     departure = np.empty(arrivals.shape[1])
@@ -45,9 +45,9 @@ def fifo_rows(arrivals: NDArray, services: NDArray, free: NDArray) -> NDArray:
 
 
 def _replace_earliest(free: NDArray, departure: NDArray) -> None:
-    """Take out the first row of *free* and insert *departure* in order; *departure* is used up."""
+    """Drop the first row of *free* and insert *departure* in sorted order. *departure* is overwritten."""
     if len(free) > MOST_EXCHANGED:
-        later = np.maximum(free[1:], departure)  # as rows are sorted, what compare-exchange carries on from each
+        later = np.maximum(free[1:], departure)  # rows are sorted, so this is what compare-exchange would carry on
         np.minimum(free[1], departure, out=free[0])
         np.minimum(free[2:], later[:-1], out=later[:-1])
         free[1:] = later
@@ -59,10 +59,10 @@ def _replace_earliest(free: NDArray, departure: NDArray) -> None:
 
 
 def fifo(arrivals: NDArray, services: NDArray, free: NDArray, compiled: Loop | None = None) -> tuple[NDArray, NDArray]:
-    """(customers,) starts of one station in order of arrival, and its state afterwards; *free* (servers,) before.
+    """Return the start times of customers with sorted *arrivals*, and the station's new state. *free* is its old state.
 
-    Several ways to the same bits: no customer waits (a sort tells), the *compiled* loop where the caller has loaded
-    one, chunks side by side that hand their state on until nothing changes (time-parallel simulation), the plain loop.
+    The fastest applicable method is used, and all give identical bits: a shortcut if nobody waits, the *compiled* loop
+    if given, time-parallel simulation of chunks until their states converge, or the plain loop.
     """
     if len(arrivals) == 0:
         return np.empty(0), free
@@ -76,7 +76,10 @@ def fifo(arrivals: NDArray, services: NDArray, free: NDArray, compiled: Loop | N
 
 
 def after(free: NDArray, departures: NDArray) -> NDArray:
-    """The state after these *departures*: servers are taken earliest first, so the latest times remain."""
+    """Return the station's state after these *departures*.
+
+    The earliest server is always taken, so the latest remain.
+    """
     servers = len(free)
     if len(departures) > servers:
         departures = departures[departures >= departures[-servers:].min()]
@@ -86,24 +89,24 @@ def after(free: NDArray, departures: NDArray) -> NDArray:
 def fifo_any_order(
     arrivals: NDArray, services: NDArray, free: NDArray, compiled: Loop | None = None
 ) -> tuple[NDArray, NDArray]:
-    """Like ``fifo`` for customers listed in any order."""
+    """Run ``fifo`` on customers that are listed in any order."""
     return _by_arrival(partial(fifo, free=free, compiled=compiled), arrivals, services)
 
 
 def bounded_any_order(
     arrivals: NDArray, services: NDArray, last: NDArray, servers: int, compiled: Loop | None = None
 ) -> tuple[NDArray, NDArray, NDArray]:
-    """Starts and departures of customers in any order at a station with as many places as *last* has entries.
+    """Simulate a station that holds at most ``len(last)`` customers. Return starts, departures and the new *last*.
 
-    NaN for those refused because all places were taken. ``last`` are its latest departures, and is returned as they are
-    afterwards. The plain loop runs only where one is refused.
+    Customers may be in any order. Those rejected because the station is full get NaN. *last* has the station's latest
+    departure times. Without a *compiled* loop, the plain loop runs only if someone is rejected.
     """
 
     def bounded(arrivals: NDArray, services: NDArray) -> tuple[NDArray, NDArray]:
         if compiled is None or servers > FEW_SERVERS:
             starts, _ = fifo(arrivals, services, last[len(last) - servers :], compiled)
             departures = starts + services
-            if _none_waits(arrivals, departures, last):  # for a place
+            if _none_waits(arrivals, departures, last):  # the station is never full
                 return starts, after(last, departures)
         return (compiled or plain_loop)(arrivals, services, last, servers, True)
 
@@ -114,10 +117,10 @@ def bounded_any_order(
 def _by_arrival(
     station: Callable[[NDArray, NDArray], tuple[NDArray, NDArray]], arrivals: NDArray, services: NDArray
 ) -> tuple[NDArray, NDArray]:
-    """Starts and state that *station* gives for the customers in order of arrival, the starts in the listed order."""
+    """Run *station* on the customers sorted by arrival. Return their starts in the original order, and its state."""
     if (arrivals[:-1] <= arrivals[1:]).all():
         return station(arrivals, services)
-    order = np.argsort(arrivals, kind="stable")  # merges runs; customers come nearly in order
+    order = np.argsort(arrivals, kind="stable")  # merge sort is fast on nearly sorted input
     starts = np.empty(len(arrivals))
     starts[order], state = station(arrivals.take(order), services.take(order))
     return starts, state
@@ -126,9 +129,9 @@ def _by_arrival(
 def fifo_lanes(
     arrivals: NDArray, services: NDArray, replica: NDArray, free: list[NDArray], compiled: Loop | None = None
 ) -> NDArray:
-    """(customers,) starts where each customer, in any order, goes to the station *replica*.
+    """Return the start times of customers in any order, each queueing at the station with its index in *replica*.
 
-    ``free[replica]`` is brought up to date.
+    The state of each station in *free* is updated in place.
     """
     starts = np.empty(len(arrivals))
     for number, customers in by_replica(replica, len(free)):
@@ -139,19 +142,20 @@ def fifo_lanes(
 
 
 def by_replica(replica: NDArray, replicas: int) -> list[tuple[int, NDArray | slice]]:
-    """Each of the *replicas* that has customers, with their positions in *replica* (customers,), as listed."""
+    """List each replica that has customers, with their indices in *replica* in the original order."""
     if len(replica) and replica.min() == replica.max():
         return [(int(replica[0]), slice(None))]
-    order = np.argsort(replica.astype(np.min_scalar_type(replicas)), kind="stable")  # up to 16 bits are sorted by radix
+    # numpy uses radix sort for up to 16 bits
+    order = np.argsort(replica.astype(np.min_scalar_type(replicas)), kind="stable")
     parts = np.split(order, np.cumsum(np.bincount(replica, minlength=replicas))[:-1])
     return [(number, customers) for number, customers in enumerate(parts) if len(customers)]
 
 
 def _none_waits(arrivals: NDArray, departures: NDArray, free: NDArray) -> bool:
-    """Whether a server is free at every arrival.
+    """Return True if a server is free at every arrival.
 
-    While none has waited, customer n finds one free exactly if n + 1 of the initial and the departure times lie at or
-    before its arrival. A service too short to move the clock would count its own departure, so there the answer is no.
+    As long as nobody has waited, customer n finds a free server exactly if n + 1 of the initial and departure times are
+    at or before its arrival. A service too short to advance the clock would count its own departure, so it gives False.
     """
     if not (departures > arrivals).all():
         return False
@@ -163,7 +167,7 @@ def _none_waits(arrivals: NDArray, departures: NDArray, free: NDArray) -> bool:
 
 
 def _time_parallel(arrivals: NDArray, services: NDArray, free: NDArray) -> NDArray | None:
-    """Starts, or None where the chunks are too few or do not settle within ``MOST_PASSES``."""
+    """Compute start times by simulating chunks in parallel; None if they are too few or do not converge."""
     count, servers = len(arrivals), len(free)
     steps = max(SHORTEST, 4 * servers, round(np.sqrt(count / 8)))
     lanes = -(-count // steps)
@@ -180,12 +184,15 @@ def _time_parallel(arrivals: NDArray, services: NDArray, free: NDArray) -> NDArr
 
 
 def _settle(arrivals: NDArray, services: NDArray, free: NDArray) -> NDArray | None:
-    """Starts (steps, chunks): all chunks from idle, then those whose true state at the start makes a difference."""
+    """Return the starts (steps, chunks), or None if they do not converge within MAX_PASSES.
+
+    All chunks first run from an idle state. Those whose true initial state differs are then rerun.
+    """
     lanes, servers = arrivals.shape[1], len(free)
     begin = np.full((servers, lanes), IDLE)
     begin[:, 0] = free
     starts = np.empty_like(arrivals)
-    states = np.empty((SEGMENTS, servers, lanes))  # after each segment, as the last pass left it
+    states = np.empty((SEGMENTS, servers, lanes))  # after each segment, from the last pass
     redo = np.arange(lanes)
     for number in range(MOST_PASSES):
         _pass(arrivals, services, begin[:, redo], starts, states, redo, repeated=number > 0)
@@ -207,7 +214,7 @@ def _pass(
     *,
     repeated: bool,
 ) -> None:
-    """Run the chunks *lanes* from *state* (servers, lanes); a repeated chunk stops where it meets its last run."""
+    """Run the chunks *lanes* from *state* (servers, lanes). A repeated chunk stops once it matches its last run."""
     size = len(arrivals) // SEGMENTS
     whole = len(lanes) == arrivals.shape[1]
     state = np.ascontiguousarray(state)
@@ -231,10 +238,10 @@ def _pass(
 def plain_loop(
     arrivals: NDArray, services: NDArray, last: NDArray, servers: int, is_bounded: bool
 ) -> tuple[NDArray, NDArray]:
-    """(customers,) starts in order of arrival, and the latest departures afterwards, as many as *last* has before.
+    """Simulate sorted arrivals one by one. Return their start times, and the ``len(last)`` latest departures.
 
-    The last *servers* of them are when the servers get free. With *is_bounded* each holds a place, and a customer
-    who finds all places taken has the start NaN.
+    The last *servers* entries of *last* are the times at which the servers become free. If *is_bounded*, each entry is
+    a slot in the station, and a customer who finds all slots taken gets the start NaN.
     """
     times, starts = last.tolist(), []
     for arrival, service in zip(arrivals.tolist(), services.tolist(), strict=True):

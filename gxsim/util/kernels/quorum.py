@@ -1,30 +1,30 @@
-"""Majorities, and how many further losses one survives."""
+"""Quorum arithmetic: majorities, and how many more failures a group tolerates."""
 
 import numpy as np
 from numpy.typing import NDArray
 
 
 def majority(voters: NDArray | int) -> NDArray | int:
-    """The least number of voters that is more than half of *voters*."""
+    """Return the smallest number that is more than half of *voters*."""
     return voters // 2 + 1
 
 
 def has_quorum(up: NDArray) -> NDArray:
-    """Whether a majority of voters is up; *up* is (..., voters) bool."""
+    """Return whether a majority is up, for a mask *up* of shape (..., voters)."""
     return up.sum(axis=-1) > up.shape[-1] // 2
 
 
 def tolerated_members(up: NDArray) -> NDArray:
-    """Further members that may be lost, whichever they are, with quorum kept; -1 where it is lost already."""
+    """Return how many more members can fail without losing quorum; -1 if it is already lost."""
     spare = up.sum(axis=-1) - majority(up.shape[-1])
     return np.maximum(spare, -1)
 
 
 def tolerated_nodes(up_by_node: NDArray, voters: int, outside: NDArray | int = 0) -> NDArray:
-    """Further nodes that may be lost, whichever they are, with quorum kept; -1 where it is lost already.
+    """Return how many more nodes can fail, in the worst case, without losing quorum; -1 if it is already lost.
 
-    *up_by_node* is (..., nodes): members that are up on each node; *outside* are those up on none of them. The worst
-    choice takes the fullest nodes first, so sorting decides it exactly.
+    *up_by_node* (..., nodes) counts the live members on each node, and *outside* those on none of them. The worst case
+    fails the fullest nodes first, so sorting gives the exact answer.
     """
     fullest_first = -np.sort(-up_by_node, axis=-1)
     lost = np.cumsum(fullest_first, axis=-1)

@@ -5,16 +5,16 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-CLOCK_JUMP_MS = -60_000  # a clock that goes back further than this counts as one millisecond
-NO_ENTRY = -1  # ``excess`` of a key that the zone does not know
-FEW = 16  # stretches in hand below which a plain loop is faster than rows
+CLOCK_JUMP_MS = -60_000  # a larger backward jump of the clock counts as one millisecond
+NO_ENTRY = -1  # the ``excess`` of a key that is not in the zone
+FEW = 16  # with fewer active stretches, a plain loop is faster than numpy
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RateLimit:
-    """``rate_milli`` in thousandths of a request per second; of the ``burst`` requests those above ``delay`` wait.
+    """A limit of ``rate_milli`` thousandths of a request per second. Of the ``burst``, those above ``delay`` wait.
 
-    nginx's ``nodelay`` is ``delay = burst``; without either word ``delay`` is 0.
+    nginx's ``nodelay`` is ``delay = burst``. Without either option, ``delay`` is 0.
     """
 
     rate_milli: int
@@ -24,7 +24,7 @@ class RateLimit:
 
 @dataclass(frozen=True, slots=True)
 class Zone:
-    """What the limit knows of each key, both (keys,): its excess, and when that was stored."""
+    """The state of nginx's limit_req zone: the excess of each key, and when it was stored."""
 
     excess: NDArray
     last_ms: NDArray
@@ -36,7 +36,7 @@ class Zone:
 
 @dataclass(frozen=True, slots=True)
 class Limited:
-    """(requests,) whether each passes, its excess in thousandths of a request, and how long it is held back."""
+    """For each request, whether it is accepted, its excess in thousandths of a request, and its delay."""
 
     accepted: NDArray
     excess: NDArray
@@ -44,10 +44,10 @@ class Limited:
 
 
 def limit_requests(limit: RateLimit, clock_ms: NDArray, keys: NDArray, zone: Zone) -> Limited:
-    """What nginx does with requests, in the order in which it takes them; brings *zone* up to date in place.
+    """Apply *limit* to requests in the order in which nginx handles them, updating *zone* in place.
 
-    A refused request changes nothing. A pause long enough to empty any bucket makes what follows independent of what
-    went before, so that such stretches run side by side.
+    A rejected request leaves the bucket unchanged. A pause long enough to drain any bucket starts an independent
+    stretch, so stretches are processed in parallel.
     """
     order = _by_key(keys, len(zone.excess))
     key, now = keys[order].astype(np.int64), clock_ms[order].astype(np.int64)
@@ -69,7 +69,7 @@ def limit_requests(limit: RateLimit, clock_ms: NDArray, keys: NDArray, zone: Zon
 
 
 def _by_key(keys: NDArray, count: int) -> NDArray:
-    """A stable order by key; the position rides in the low bits of what is sorted, six times faster than argsort."""
+    """Return a stable sort order by key. Packing the index into the low bits is six times faster than argsort."""
     bits = len(keys).bit_length()
     if count.bit_length() + bits > 62:
         return np.argsort(keys, kind="stable")
@@ -78,7 +78,7 @@ def _by_key(keys: NDArray, count: int) -> NDArray:
 
 
 def _stretches(limit: RateLimit, key: NDArray, now: NDArray, zone: Zone) -> tuple[NDArray, NDArray]:
-    """True where a key's requests begin, and where a stretch does."""
+    """Return masks of the first request of each key, and of the first request of each independent stretch."""
     opens = np.ones(len(key), bool)
     opens[1:] = key[1:] != key[:-1]
     begins = opens.copy()
@@ -94,7 +94,10 @@ def _stretches(limit: RateLimit, key: NDArray, now: NDArray, zone: Zone) -> tupl
 
 
 def _run(limit: RateLimit, now: NDArray, first: NDArray, lengths: NDArray, stored: Zone) -> tuple[NDArray, NDArray]:
-    """Excess and acceptance of every request; *stored* (stretches,) goes from the state before each to that after."""
+    """Return the excess and acceptance of every request.
+
+    *stored* has one bucket per stretch, and is updated in place.
+    """
     excess, last = stored.excess, stored.last_ms
     request_excess, accepted = np.zeros(len(now), np.int64), np.ones(len(now), bool)
     longest_first = np.argsort(-lengths, kind="stable")
@@ -128,7 +131,7 @@ def _plain(
     request_excess: NDArray,
     accepted: NDArray,
 ) -> None:
-    """The rest of one stretch, request by request."""
+    """Process the *rest* of one stretch request by request, writing to the output arrays."""
     excess, last_ms = int(stored.excess[stretch]), int(stored.last_ms[stretch])
     for at, time_ms in zip(rest, now[rest.start : rest.stop].tolist(), strict=True):
         passed = time_ms - last_ms

@@ -1,4 +1,4 @@
-"""Service times by mean and squared coefficient of variation, or as measured."""
+"""Draw service times from a mean and a squared coefficient of variation (scv), or from measured samples."""
 
 import math
 
@@ -17,11 +17,10 @@ def service_times(
     distribution: str = "auto",
     samples: NDArray | None = None,
 ) -> NDArray:
-    """(count,) independent service times.
+    """Draw *count* independent service times in seconds.
 
-    ``auto`` takes the usual distribution of that variability: deterministic at 0, Erlang below 1 (its phases are the
-    nearest whole number to 1/scv), exponential at 1, hyperexponential with balanced means above. ``empirical`` draws
-    from *samples* as they are; *mean_s* and *scv* say nothing there.
+    ``auto`` picks the distribution by *scv*: deterministic at 0, Erlang with about 1/scv phases below 1, exponential at
+    1, and hyperexponential with balanced means above. ``empirical`` draws from *samples*, ignoring *mean_s* and *scv*.
     """
     kind = usual(scv) if distribution == "auto" else distribution
     if kind == "deterministic":
@@ -43,22 +42,24 @@ def service_times(
 
 
 def usual(scv: float) -> str:
-    """The distribution that ``auto`` means."""
+    """Return the distribution that ``auto`` stands for at this *scv*."""
     if scv == 0:
         return "deterministic"
-    return "exponential" if scv == 1 else "erlang" if scv < 1 else "hyperexponential"
+    if scv == 1:
+        return "exponential"
+    return "erlang" if scv < 1 else "hyperexponential"
 
 
 def erlang_phases(scv: float) -> int:
-    """Phases of the Erlang distribution nearest to that variability."""
+    """Return the number of phases of the Erlang distribution whose variability is nearest to *scv*."""
     return max(1, round(1 / max(scv, 1e-12))) if scv > 0 else 1
 
 
 def lognormal_sigma(scv: float) -> float:
-    """Standard deviation of the logarithm."""
+    """Return the standard deviation of the logarithm of a lognormal distribution with this *scv*."""
     return math.sqrt(math.log1p(scv))
 
 
 def balanced_share(scv: float) -> float:
-    """Share of the quick branch of a hyperexponential whose branches carry the same load."""
+    """Return the probability of the fast branch of a hyperexponential with this *scv* and balanced means."""
     return (1 + math.sqrt(max(0.0, (scv - 1) / (scv + 1)))) / 2

@@ -1,29 +1,29 @@
-"""Who gets how much of a processor that many want: Linux's completely fair scheduler between groups."""
+"""Divide contended CPU between cgroups as Linux's Completely Fair Scheduler does."""
 
 import numpy as np
 from numpy.typing import NDArray
 
 
 def fair_shares(capacity: float, demands: NDArray, weights: NDArray) -> NDArray:
-    """(groups,) what each gets of *capacity*: in proportion to its weight, and never more than it demands.
+    """Divide *capacity* among groups in proportion to their positive *weights*, giving none more than it demands.
 
-    What one does not want is shared among the others by their weights (weighted max-min fairness). Weights are above 0.
+    What a group does not use is shared among the others (weighted max-min fairness).
     """
     if demands.sum() <= capacity:
         return demands.astype(float)
     order = np.argsort(demands / weights, kind="stable")
     amounts, weight = demands[order].astype(float), weights[order].astype(float)
-    satisfied = np.concatenate([[0.0], np.cumsum(amounts)[:-1]])  # by those that ask least for their weight
+    satisfied = np.concatenate([[0.0], np.cumsum(amounts)[:-1]])  # used by the groups with less demand per weight
     remaining = np.cumsum(weight[::-1])[::-1]
-    level = (capacity - satisfied) / remaining  # per weight, if those before are satisfied
-    first = int(np.argmax(amounts / weight >= level))  # of those that ask for more than their share
+    level = (capacity - satisfied) / remaining  # per unit of weight, if the earlier groups are satisfied
+    first = int(np.argmax(amounts / weight >= level))  # first group that demands more than its share
     return np.minimum(demands, level[first] * weights)
 
 
 def beside_threads(capacity: float, demand: float, threads: float, stress: float, stressing: float) -> float:
-    """What is left of a group's *capacity* for *threads* that want *demand*, when *stressing* others want *stress*.
+    """Return the CPU that *threads* with a total *demand* get of a cgroup's *capacity* under stress.
 
-    Threads of one group weigh the same.
+    *stressing* other threads demand *stress*. All threads of a cgroup have equal weight.
     """
     if stress == 0:
         return min(capacity, demand)

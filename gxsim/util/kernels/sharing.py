@@ -9,20 +9,21 @@ from numpy.typing import NDArray
 
 @dataclass(slots=True)
 class Sharing:
-    """A station at one moment: each customer present is served at rate ``min(1, servers / present)``.
+    """The state of a processor-sharing station. Each customer is served at the rate ``min(1, servers / present)``.
 
-    ``servers`` need not be whole: CPU limits are not. They change as ``changes`` say, which are times in order and the
-    servers from then on; those that have come true are taken from the list. ``virtual_s`` is the service that a
-    customer present since 0 would have had; customers leave in the order of the virtual time at which they have had
-    theirs. Both clocks move at arrivals, departures and changes only, so that cutting a run changes no bit of it.
-    ``noted_s`` is the work done up to each of ``marks``, times in order that are taken from the list likewise.
+    ``servers`` may be fractional, like a CPU limit. ``changes`` lists future (time, servers) pairs in order, and is
+    consumed as time passes. ``virtual_s`` is the service that a customer present since time 0 would have received;
+    customers leave in the order of their virtual finish time. Both clocks advance only at arrivals, departures and
+    changes, so splitting a run does not alter any bit. ``noted_s`` records the total work done at each of ``marks``,
+    a sorted list of times that is consumed likewise.
     """
 
     servers: float
     changes: list[tuple[float, float]] = field(default_factory=list)
     now_s: float = 0.0
     virtual_s: float = 0.0
-    ends: list[tuple[float, int]] = field(default_factory=list)  # virtual ends of those present, and who they are
+    # (virtual finish time, ticket) of the customers present
+    ends: list[tuple[float, int]] = field(default_factory=list)
     marks: list[float] = field(default_factory=list)
     done_s: float = 0.0
     noted_s: list[float] = field(default_factory=list)
@@ -30,9 +31,9 @@ class Sharing:
     def advance(
         self, arrivals: NDArray, services: NDArray, tickets: NDArray, until_s: float = np.inf
     ) -> tuple[NDArray, NDArray]:
-        """Tickets and departures of all who leave before *until_s*; *arrivals* are in order and before it, too.
+        """Admit sorted *arrivals*, and return the tickets and departure times of all who leave before *until_s*.
 
-        An event loop: about a microsecond per customer, and a little more per customer present.
+        All arrivals must be before *until_s*. This is an event loop that takes about a microsecond per customer.
         """
         departures: list[tuple[int, float]] = []
         for arrival, service, ticket in zip(arrivals.tolist(), services.tolist(), tickets.tolist(), strict=True):
@@ -53,7 +54,7 @@ class Sharing:
         return departures + self._departures_at_rate(before_s)
 
     def _departures_at_rate(self, before_s: float) -> list[tuple[int, float]]:
-        """Those who leave before *before_s*, until when the servers stay the same."""
+        """Remove and return the customers who leave before *before_s*, with the number of servers constant."""
         departures = []
         while self.ends:
             leaves_s = self.now_s + (self.ends[0][0] - self.virtual_s) / self._rate()
@@ -66,7 +67,7 @@ class Sharing:
         return departures
 
     def _work(self, to_s: float) -> None:
-        """Count what is done from now on until *to_s*, while the customers stay the same."""
+        """Account for the work done from now until *to_s*, with the set of customers constant."""
         busy = min(float(len(self.ends)), self.servers)
         while self.marks and self.marks[0] <= to_s:
             self.noted_s.append(self.done_s + (self.marks.pop(0) - self.now_s) * busy)

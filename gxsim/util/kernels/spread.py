@@ -1,4 +1,4 @@
-"""Pod topology spread: skew against the emptiest domain, and the score that favours emptier ones."""
+"""The arithmetic of the PodTopologySpread plugin: the global minimum for skew, and the score."""
 
 import math
 
@@ -7,7 +7,7 @@ from numpy.typing import NDArray
 
 
 def global_minimum(matching: NDArray[np.int64], eligible: NDArray[np.bool_], min_domains: int) -> int:
-    """The fewest matching pods in an eligible domain; 0 when there are fewer domains than *min_domains*, or none."""
+    """Return the fewest matching pods in an eligible domain; 0 if there are no or fewer than *min_domains*."""
     domains = int(np.count_nonzero(eligible))
     if domains < max(min_domains, 1):
         return 0
@@ -15,7 +15,7 @@ def global_minimum(matching: NDArray[np.int64], eligible: NDArray[np.bool_], min
 
 
 def crowding(matching: NDArray[np.int64], domains: int, max_skew: int) -> NDArray[np.float64]:
-    """``count · ln(domains + 2) + maxSkew − 1``: one constraint's part of a node's raw score."""
+    """Return one constraint's part of each node's raw score: ``count · ln(domains + 2) + maxSkew − 1``."""
     part: NDArray[np.float64] = matching.astype(np.float64)
     part *= math.log(domains + 2)
     if max_skew != 1:
@@ -24,5 +24,5 @@ def crowding(matching: NDArray[np.int64], domains: int, max_skew: int) -> NDArra
 
 
 def rounded(total: NDArray[np.float64]) -> NDArray[np.int64]:
-    """Round half away from zero; exact because sums of crowding are 0 or at least 1."""
+    """Round half away from zero. Adding 0.5 is exact, because sums of constraint scores are 0 or at least 1."""
     return (total + 0.5).astype(np.int64)

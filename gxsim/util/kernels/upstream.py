@@ -1,8 +1,8 @@
-"""How an nginx ``upstream`` chooses a peer and leaves failing ones alone, as its source does (version 1.22).
+"""Peer selection and passive health checks of an nginx ``upstream``, following the source of version 1.22.
 
-Smooth weighted round robin (``ngx_http_upstream_round_robin.c``), least connections, a hash of the client's address,
-and a random one, or the better of two, by weight. Times are cut to whole seconds, as nginx's own clock is there.
-Peers are numbers. The functions keep to what the event loop of requests can compile.
+The policies are smooth weighted round robin (``ngx_http_upstream_round_robin.c``), least connections, client address
+hash, and weighted random choice of one peer or the better of two. Times are truncated to whole seconds, as in nginx.
+Peers are identified by integers. The functions use only what numba can compile into the request loop.
 """
 
 from collections.abc import Collection, Sequence
@@ -16,16 +16,16 @@ from gxsim.util.kernels.keyed import uniform
 POLICIES = ("roundRobin", "leastConn", "ipHash", "random", "randomTwo")
 ROUND_ROBIN, LEAST_CONN, IP_HASH, RANDOM, RANDOM_TWO = range(5)
 ERROR, TIMEOUT, HTTP_500, HTTP_503 = "error", "timeout", "http500", "http503"
-NON_IDEMPOTENT = "nonIdempotent"  # no failure: writes that were sent are passed on too
+NON_IDEMPOTENT = "nonIdempotent"  # not a failure type: it allows retrying writes that were already sent
 NEXT = (ERROR, TIMEOUT, HTTP_500, HTTP_503, NON_IDEMPOTENT)
 NO_PEER = -1
-MOST_DRAWS = 20  # after so many the hash and the random choice fall back to round robin
+MOST_DRAWS = 20  # after this many attempts, hash and random fall back to round robin
 HASH_START, HASH_FACTOR, HASH_MODULUS = 89, 113, 6271
 
 
 @dataclass(slots=True, eq=False)
 class Peers:
-    """The servers of an upstream at one time: (servers,) who each is, its weight, and the sum of weights up to it."""
+    """The current servers of an upstream: their IDs, weights and cumulative weights."""
 
     names: Ints
     weights: Ints
@@ -34,9 +34,10 @@ class Peers:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class Balancer:
-    """One nginx worker, or all that share a ``zone``; its arrays (peers,) hold what it knows of each.
+    """The state of one nginx worker, or of all that share a ``zone``. Its arrays are indexed by peer ID.
 
-    ``weight`` is 0 for who is not among its present ``peers``. ``tried`` marks those of the request in hand.
+    ``weight`` is 0 for IDs that are not among the current ``peers``. ``tried`` marks those that the current request has
+    tried.
     """
 
     policy: int
@@ -54,12 +55,12 @@ class Balancer:
 
 
 def peers_of(names: Sequence[int], weights: Sequence[int]) -> Peers:
-    """The peers with these *names* and *weights*."""
+    """Build the peer list from IDs and weights."""
     return Peers(np.array(names, np.int64), np.array(weights, np.int64), np.cumsum(weights, dtype=np.int64))
 
 
 def new_balancer(most: int, *, policy: str = POLICIES[0], max_fails: int = 1, fail_timeout_s: float = 10) -> Balancer:
-    """A worker that has met no peer yet; their names are below *most*."""
+    """Create a balancer without peers, for peer IDs below *max_peers*."""
     columns = ("weight", "effective", "current", "connections", "fails", "failed_s", "checked_s")
     return Balancer(
         policy=POLICIES.index(policy),
@@ -72,7 +73,7 @@ def new_balancer(most: int, *, policy: str = POLICIES[0], max_fails: int = 1, fa
 
 
 def meet(balancer: Balancer, peers: Peers) -> None:
-    """These are the *peers* from now on; who stays is known as before."""
+    """Replace the balancer's peers with *peers*. Those that remain keep their state, and new ones start fresh."""
     if balancer.peers is peers:
         return
     for name in balancer.peers.names:
@@ -89,7 +90,10 @@ def meet(balancer: Balancer, peers: Peers) -> None:
 
 
 def choose(balancer: Balancer, now_s: float, address: int, salt: int, ident: int) -> int:
-    """The peer of the request *ident*, or ``NO_PEER`` where all are tried or rest; *address* is a client's /24."""
+    """Pick the peer for request *ident* and count its connection; NO_PEER if all are tried or marked as failed.
+
+    *address* is the client's /24 network, for ipHash. *salt* keys the random policies.
+    """
     now, name = int(now_s), NO_PEER
     if len(balancer.peers.names) > 1 and balancer.policy == IP_HASH:
         name = _hashed(balancer, now, address)
@@ -105,7 +109,7 @@ def choose(balancer: Balancer, now_s: float, address: int, salt: int, ident: int
 
 
 def done(balancer: Balancer, name: int, now_s: float, failed: bool) -> None:
-    """A connection to a peer has ended; failures of the only peer do not count (``peers->single``)."""
+    """Record the end of a connection to peer *name*. Failures of a sole peer do not count (``peers->single``)."""
     if balancer.weight[name] == 0:
         return
     balancer.connections[name] -= 1
@@ -121,7 +125,7 @@ def done(balancer: Balancer, name: int, now_s: float, failed: bool) -> None:
 
 
 def tried_in_turn(balancer: Balancer, now_s: float, failing: Collection[int] = ()) -> list[int]:
-    """The peers that a request tries by round robin; the last one answers unless it is *failing*, too."""
+    """List the peers that one request tries in turn. The last one answers, unless it is *failing* too."""
     tried: list[int] = []
     while (name := choose(balancer, now_s, 0, 0, 0)) != NO_PEER:
         tried.append(int(name))
@@ -134,6 +138,7 @@ def tried_in_turn(balancer: Balancer, now_s: float, failing: Collection[int] = (
 
 
 def _is_free(balancer: Balancer, name: int, now: int) -> bool:
+    """Return True if the request has not tried the peer, and it is not within its fail_timeout."""
     has_failed = len(balancer.peers.names) > 1 and 0 < balancer.max_fails <= balancer.fails[name]
     return not (balancer.tried[name] or (has_failed and now - balancer.checked_s[name] <= balancer.fail_timeout_s))
 
@@ -163,13 +168,16 @@ def _drawn(balancer: Balancer, now: int, salt: int, ident: int) -> int:
     return NO_PEER
 
 
-def _has_more(balancer: Balancer, one: int, other: int) -> bool:
-    """Whether *one* has more connections for its weight than the *other*."""
-    return balancer.connections[one] * balancer.weight[other] > balancer.connections[other] * balancer.weight[one]
+def _has_more(balancer: Balancer, peer: int, other: int) -> bool:
+    """Return True if *peer* has more connections per weight than *other*."""
+    return balancer.connections[peer] * balancer.weight[other] > balancer.connections[other] * balancer.weight[peer]
 
 
 def _smooth(balancer: Balancer, now: int) -> int:
-    """Smooth weighted round robin, with leastConn among those with the fewest; who failed gains weight each time."""
+    """Choose by smooth weighted round robin; with leastConn, among the least busy peers.
+
+    A peer that lost effective weight by failing regains one unit per call.
+    """
     least = best = NO_PEER
     if balancer.policy == LEAST_CONN:
         for name in balancer.peers.names:

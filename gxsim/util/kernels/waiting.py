@@ -1,31 +1,32 @@
-"""Closed forms of waiting: Erlang B and C, and the mean wait of M/M/c, M/G/1 and, approximately, G/G/c."""
+"""Closed-form queueing results: Erlang B and C, and the mean wait of M/M/c, M/G/1 and, approximately, G/G/c."""
 
 import math
 
 
 def erlang_b(servers: int, offered_load: float) -> float:
-    """Share of customers refused by M/M/c/c, by the recursion that stays exact for many servers."""
-    refused = 1.0
+    """Return the share of customers that an M/M/c/c station blocks, by a recursion that is stable for many servers."""
+    blocked = 1.0
     for count in range(1, servers + 1):
-        refused = offered_load * refused / (count + offered_load * refused)
-    return refused
+        blocked = offered_load * blocked / (count + offered_load * blocked)
+    return blocked
 
 
 def erlang_c(servers: int, offered_load: float) -> float:
-    """Share of customers that wait at M/M/c; 1 where it is saturated."""
+    """Return the share of customers that wait at an M/M/c station; 1 if it is saturated."""
     if offered_load >= servers:
         return 1.0
-    refused = erlang_b(servers, offered_load)
-    return servers * refused / (servers - offered_load * (1 - refused))
+    blocked = erlang_b(servers, offered_load)
+    return servers * blocked / (servers - offered_load * (1 - blocked))
 
 
 def mean_wait(
     servers: int, *, arrival_rate: float, service_time_s: float, scv: float = 1.0, gaps_scv: float = 1.0
 ) -> float:
-    """Mean wait in seconds; inf where the station is saturated.
+    """Return the mean wait in seconds; inf if the station is saturated.
 
-    Exact for M/M/c, and for M/G/1 (Pollaczek and Khinchine); else the approximation of Allen and Cunneen, which scales
-    M/M/c by the mean of the two squared coefficients of variation.
+    *scv* and *gaps_scv* are the squared coefficients of variation of service and interarrival times. The result is
+    exact for M/M/c and M/G/1 (Pollaczek-Khinchine). Otherwise it is the Allen-Cunneen approximation, which scales the
+    M/M/c wait by their mean.
     """
     offered_load = arrival_rate * service_time_s
     if offered_load >= servers:
