@@ -1,4 +1,4 @@
-"""Quantities, durations and how amounts are told to people."""
+"""Parsing and formatting of quantities and durations."""
 
 import math
 from collections.abc import Callable

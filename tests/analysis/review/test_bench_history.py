@@ -1,4 +1,4 @@
-"""``gxsim bench`` over commits: history, picture, files for dashboards, and baselines of other versions."""
+"""``gxsim bench`` over commits: the history, its plot, files for dashboards, and baselines of other versions."""
 
 import json
 import shutil

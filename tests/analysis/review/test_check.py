@@ -1,510 +1,410 @@
-"""``gxsim check``: powers, paths to cluster-admin and Pod Security; and what ``gxsim diff`` says of permissions."""
+"""``gxsim check``: PDBs that block drains, small quotas, single points of failure, and the order of findings."""
 
-import gzip
 import json
+import xml.etree.ElementTree as ET
+from collections import defaultdict
 from pathlib import Path
 
 import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.rbac.host_access import host_access
-from gxsim.analysis.review.check_rules.access_rules import BY_PLACEMENT
 from gxsim.cli import app
-from gxsim.errors import ScenarioError
-from tests.support.builders import resource
-from tests.support.cases.security import (
-    APPROVING,
-    PRIVILEGED,
-    RBAC,
-    SNAPSHOT,
-    binding,
-    deployment,
-    findings,
-    granted,
-    line_of,
-    namespace,
-    node,
-    written,
+from gxsim.simulation.dependencies.single_points import SinglePoints
+from tests.support import builders
+from tests.support.builders import resource, yaml_stream
+from tests.support.cases.security import PRIVILEGED, SNAPSHOT, deployment, findings, line_of, node, written
+from tests.support.cases.shop import NODES as DRAIN_NODES
+from tests.support.cases.shop import PRIMARIES
+from tests.support.cases.shop import budget as drain_pdb
+from tests.support.manifest_sets import OTHER_PEOPLES, THIRD_PARTY, VARIABLES
+from tests.support.paths import TESTS
+
+RULES = ("single-point", "quota", "drain")
+TRANSCRIPT = TESTS / "testdata" / "check_outages.txt"
+NODES = [node(name) for name in "abc"]
+
+
+def workload(name: str, replicas: int = 1, *, kind: str = "Deployment", calls: str = "", pod=None, **spec) -> dict:
+    env = {"env": [{"name": "URL", "value": f"http://{calls}:80"}]} if calls else {}
+    container = {"resources": {"requests": {"cpu": "1"}}, "image": spec.pop("image", "app:1"), **env}
+    one = deployment(f"shop/{name}", container, serviceAccountName="default", **(pod or {})) | {"kind": kind}
+    one["spec"] |= ({} if kind == "DaemonSet" else {"replicas": replicas}) | spec
+    return one
+
+
+def service(name: str, **spec) -> dict:
+    return builders.service(f"shop/{name}", **spec)
+
+
+def budget(name: str = "web", apps: tuple[str, ...] = ("web",), **bound) -> dict:
+    selector = {"matchExpressions": [{"key": "app", "operator": "In", "values": [*apps]}]}
+    return builders.pdb(f"shop/{name}", **{"selector": selector} | bound)
+
+
+def quota(**hard) -> dict:
+    return resource("ResourceQuota", "shop/team", spec={"hard": hard})
+
+
+def autoscaler(least: int, most: int, kind: str = "Deployment") -> dict:
+    spec = {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": kind, "name": "web"}}
+    return resource(
+        "HorizontalPodAutoscaler", "shop/web", "autoscaling/v2", spec=spec | {"minReplicas": least, "maxReplicas": most}
+    )
+
+
+def rolling(surge: int, unavailable: int) -> dict:
+    return {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": surge, "maxUnavailable": unavailable}}
+
+
+def said(folder: Path, objects: list[dict], rule: str) -> list[str]:
+    rows = gxsim.check(written(folder, objects)).findings.rows()
+    return [f"{row['severity']} {row['object']}: {row['message']}" for row in rows if row["rule"] == rule]
+
+
+def summarise(folder: Path, objects: list[dict], rule: str) -> list[tuple[str, str, str]]:
+    rows = gxsim.check(written(folder, objects)).findings.rows()
+    return [(row["severity"], row["object"], row["after"]) for row in rows if row["rule"] == rule]
+
+
+def single_points(folder: Path, objects: list[dict]) -> set[tuple[str, str, str]]:
+    rows = gxsim.check(written(folder, objects)).single_points.rows()
+    return {(row["lost"], row["failing"], row["state"]) for row in rows}
+
+
+BARE = resource("Pod", "shop/web", labels={"app": "web"}, spec={"containers": [{"name": "app", "image": "app:1"}]})
+BUDGETS = {
+    "all replicas": ([workload("web", 2), budget(minAvailable=2)], "minAvailable 2 of 2"),
+    "more than the replicas": ([workload("web", 2, kind="StatefulSet"), budget(minAvailable=3)], "minAvailable 3 of 2"),
+    "one to spare": ([workload("web", 3), budget(minAvailable=2)], ""),
+    "rounded up to all": ([workload("web", 3), budget(minAvailable="67%")], "minAvailable 67% of 3"),
+    "rounded up to two": ([workload("web", 3), budget(minAvailable="66%")], ""),
+    "rounded up to one": ([workload("web", 3), budget(maxUnavailable="1%")], ""),
+    "none unavailable": ([workload("web", 3), budget(maxUnavailable=0)], "maxUnavailable 0 of 3"),
+    "two budgets": ([workload("web", 3), budget(minAvailable=1), budget("b", minAvailable=1)], "may have only one"),
+    "two workloads": ([workload("web"), workload("api"), budget(apps=("web", "api"), minAvailable=1)], ""),
+    "no controller": ([BARE, budget(maxUnavailable=1)], "its pods have no controller"),
+    "a DaemonSet beside": (
+        [workload("web", 3), workload("log", kind="DaemonSet"), budget(apps=("web", "log"), maxUnavailable=1)],
+        "daemonsets.apps does not implement the scale subresource",
+    ),
+    "a DaemonSet alone": ([workload("web", kind="DaemonSet"), budget(maxUnavailable=0)], ""),
+    "no replicas": ([workload("web", 0), budget(minAvailable=1)], ""),
+}
+
+
+@pytest.mark.parametrize("nodes", [[], NODES], ids=["without nodes", "with nodes"])
+@pytest.mark.parametrize(("objects", "why"), BUDGETS.values(), ids=BUDGETS)
+def test_a_budget_that_never_allows_an_eviction_is_an_error(tmp_path, nodes, objects, why):
+    found = said(tmp_path, [*nodes, *objects], "drain")
+    assert [text.startswith("error shop/web") and why in text for text in found] == [True] * bool(why)
+
+
+@pytest.mark.parametrize(("objects", "why"), BUDGETS.values(), ids=BUDGETS)
+def test_a_played_drain_is_refused_by_exactly_these_budgets(tmp_path, objects, why):
+    result = CliRunner().invoke(app, ["drain", "a", "-f", str(written(tmp_path, [*NODES, *objects]))])
+    assert result.exit_code == bool(why), result.output
+
+
+def test_a_budget_holds_a_drain_while_pods_are_not_ready(tmp_path):
+    assert summarise(tmp_path, [node("a"), workload("web", 9), budget(maxUnavailable=1)], "drain") == [
+        ("warning", "shop/web", "maxUnavailable 1")
+    ]
+
+
+@pytest.mark.parametrize(("least", "count"), [(2, 1), (3, 0)])
+def test_a_budget_blocks_at_the_minimum_of_an_autoscaler(tmp_path, least, count):
+    found = said(tmp_path, [workload("web", 4), budget(minAvailable=2), autoscaler(least, 6)], "drain")
+    assert [text.startswith("warning") and "minReplicas" in text for text in found] == [True] * count
+
+
+@pytest.mark.parametrize(("bound", "count"), [({"maxUnavailable": 1}, 1), ({"minAvailable": 1}, 0)])
+def test_a_budget_by_replicas_blocks_while_it_selects_the_pod_of_a_job(tmp_path, bound, count):
+    template = workload("web", pod={"restartPolicy": "Never"})["spec"]["template"]
+    spec = {"schedule": "0 3 * * *", "jobTemplate": {"spec": {"template": template}}}
+    found = said(
+        tmp_path,
+        [workload("web", 3), budget(**bound), resource("CronJob", "shop/tidy", "batch/v1", spec=spec)],
+        "drain",
+    )
+    assert [text.startswith("warning") and "a pod of tidy exists" in text for text in found] == [True] * count
+
+
+@pytest.mark.parametrize("kind", PRIMARIES)
+@pytest.mark.parametrize(("pods", "severity"), [(2, "warning"), (1, "error")])
+def test_the_budget_of_a_primary_is_a_warning_where_another_pod_can_take_over(tmp_path, kind, pods, severity):
+    database, role, _ = PRIMARIES[kind]
+    file = tmp_path / "cluster.yaml"
+    file.write_text(DRAIN_NODES + yaml_stream(*database(pods), drain_pdb(role, minAvailable=1)))
+    assert [row["severity"] for row in findings(gxsim.check(file), "drain").values()] == [severity]
+
+
+CLAIMS = [
+    {
+        "metadata": {"name": "data"},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+    }
+]
+STORE = workload("web", 2, kind="StatefulSet", volumeClaimTemplates=CLAIMS)
+QUOTAS = {
+    "stuck": ([workload("web", 3), quota(cpu="3500m")], "error", "3 of 4 pods"),
+    "no surge": ([workload("web", 3, strategy=rolling(1, 1)), quota(pods=3)], "warning", "3 of 4 pods"),
+    "less surge": ([workload("web", 3, strategy=rolling(2, 0)), quota(pods=4)], "warning", "admits 4 of 5 pods"),
+    "whole surge": ([workload("web", 3, strategy=rolling(2, 0)), quota(pods=5)], "", ""),
+    "recreate": ([workload("web", 3, strategy={"type": "Recreate"}), quota(pods=3)], "", ""),
+    "replicas": ([workload("web", 3), quota(cpu=2)], "error", "admits 2 of 3 pods, limited by cpu"),
+    "unstated": ([workload("web"), quota(memory="1Gi")], "error", "memory"),
+    "autoscaler": ([workload("web", 2), autoscaler(2, 6), quota(pods=5)], "warning", "admits 5 of 6 pods"),
+    "autoscaler fits": ([workload("web", 2), autoscaler(2, 6), quota(pods=6)], "", ""),
+    "claims": ([STORE, quota(persistentvolumeclaims=1)], "error", "admits 1 of 2 pods"),
+    "claims fit": ([STORE, quota(persistentvolumeclaims=2)], "", ""),
+    "further claims": ([STORE, autoscaler(2, 4, "StatefulSet"), quota(persistentvolumeclaims=3)], "warning", "3 of 4"),
+}
+
+
+@pytest.mark.parametrize("nodes", [[], NODES], ids=["without nodes", "with nodes"])
+@pytest.mark.parametrize(("objects", "severity", "why"), QUOTAS.values(), ids=QUOTAS)
+def test_a_quota_is_held_against_replicas_surge_and_autoscaler(tmp_path, nodes, objects, severity, why):
+    found = said(tmp_path, [*nodes, *objects], "quota")
+    assert [text.startswith(f"{severity} shop/web") and why in text for text in found] == [True] * bool(why), found
+
+
+@pytest.mark.slow
+def test_pods_that_terminate_on_a_lost_node_are_not_held_against_a_quota():
+    names = findings(gxsim.check(SNAPSHOT.with_name("node_lost_400s.json.gz")), "quota")
+    assert {name.partition("/")[0] for name in names} == {"fabric-devnet", "fabric-testnet"}
+
+
+def cron_job(**spec) -> dict:
+    template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "app", "image": "app:1"}]}}
+    job = {"schedule": "0 3 * * *", "jobTemplate": {"spec": {"template": template}}}
+    return resource("CronJob", "shop/web", "batch/v1", spec=job | spec)
+
+
+CLAIM = {"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}
+SCRATCH = {"volumes": [{"name": "scratch", "ephemeral": {"volumeClaimTemplate": CLAIM}}]}
+DONE = resource(
+    "Pod",
+    "shop/done",
+    spec={"nodeName": "a", "containers": [{"name": "c", "image": "c:1"}]},
+    status={"phase": "Succeeded"},
 )
 
-# shop/web is to be judged; ops/admin is cluster-admin. Both namespaces enforce baseline.
-BASE = [
-    *(namespace(name, "baseline") for name in ("shop", "ops")),
-    namespace("open"),
-    deployment("shop/web"),
-    deployment("ops/admin"),
-    binding("ops/admin", "cluster-admin"),
+
+@pytest.mark.parametrize(
+    ("objects", "resource", "hard", "severity"),
+    [
+        ([workload("web")], "replicasets.apps", 1, "error"),
+        ([workload("web", revisionHistoryLimit=1)], "replicasets.apps", 2, "warning"),
+        ([workload("web", revisionHistoryLimit=1)], "replicasets.apps", 3, ""),
+        ([workload("web", kind="StatefulSet")], "controllerrevisions.apps", 1, "error"),
+        ([workload("web", kind="DaemonSet")], "controllerrevisions.apps", 1, "error"),
+        ([cron_job()], "jobs.batch", 0, "error"),
+        ([cron_job()], "jobs.batch", 3, "warning"),
+        ([cron_job()], "jobs.batch", 4, ""),
+        ([cron_job(suspend=True)], "jobs.batch", 0, ""),
+        ([cron_job()], "pods", 0, "error"),
+        ([workload("web"), DONE], "pods", 2, "error"),
+        ([workload("web"), DONE], "pods", 3, ""),
+        ([workload("web", pod=SCRATCH)], "persistentvolumeclaims", 1, "error"),
+        ([workload("web", pod=SCRATCH)], "persistentvolumeclaims", 2, ""),
+    ],
+)
+def test_a_quota_is_held_against_the_objects_that_a_rollout_or_run_makes(tmp_path, objects, resource, hard, severity):
+    found = said(tmp_path, [*NODES, *objects, quota(**{f"count/{resource}": hard})], "quota")
+    assert [(text.split()[0], f"count/{resource}" in text) for text in found] == [(severity, True)] * bool(severity)
+
+
+def test_a_daemon_set_needs_a_pod_for_each_node(tmp_path):
+    (text,) = said(tmp_path, [*NODES, workload("web", kind="DaemonSet"), quota(pods=2)], "quota")
+    assert "admits 2 of 3 pods" in text
+
+
+@pytest.mark.parametrize(("added", "rule"), [(quota(pods=3), "quota"), (budget(minAvailable=3), "drain")])
+def test_diff_gives_the_change_that_brings_a_finding_the_same_object_rule_and_severity(tmp_path, added, rule):
+    old, new = (written(tmp_path, [*NODES, workload("web", 3), *more], f"{len(more)}.yaml") for more in ([], [added]))
+    of_diff, of_check = (findings(answer, rule) for answer in (gxsim.diff(old, new), gxsim.check(new)))
+    assert of_diff["shop/web"]["severity"] == of_check["shop/web"]["severity"] == "error"
+
+
+def needs(source: str, target: str) -> dict:
+    return resource(
+        "Model", "m", "gxsim/v1alpha1", spec={"needs": [{"from": f"shop/{source}", "to": f"shop/{target}"}]}
+    )
+
+
+def shop(replicas: int = 1, **spec) -> list[dict]:
+    return [workload("web", 3, calls="db"), service("web"), workload("db", replicas, **spec), service("db")]
+
+
+def test_a_lone_pod_is_a_finding_only_where_something_needs_it(tmp_path):
+    checked = gxsim.check(written(tmp_path, [*shop(), workload("wiki"), service("wiki")]))
+    assert list(findings(checked, "single-point")) == ["shop/db"]
+    assert ("Service shop/web", "may fail") in {(row["failing"], row["state"]) for row in checked.single_points.rows()}
+    assert checked.lone_replicas == ("shop/wiki",)
+
+
+def test_a_stated_need_makes_the_failure_certain(tmp_path):
+    checked = gxsim.check(written(tmp_path, [*shop(), needs("web", "db")]))
+    rows = {(row["failing"], row["state"]) for row in checked.single_points.rows()}
+    assert rows == {("Service shop/db", "fails"), ("Service shop/web", "fails")}
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet"])
+@pytest.mark.parametrize("nodes", [[], NODES], ids=["without nodes", "with nodes"])
+def test_two_replicas_are_no_single_point(tmp_path, nodes, kind):
+    assert said(tmp_path, [*nodes, *shop(2, kind=kind)], "single-point") == []
+
+
+def test_a_pod_that_is_called_by_its_name_is_one(tmp_path):
+    store = [workload("db", 3, kind="StatefulSet", serviceName="db"), service("db", clusterIP="None")]
+    assert single_points(tmp_path, [workload("web", 2, calls="db-0.db"), service("web"), *store]) == {
+        ("Pod shop/db-0", "Service shop/web", "may fail")
+    }
+
+
+def test_a_volume_that_all_replicas_mount_is_one(tmp_path):
+    claim = resource("PersistentVolumeClaim", "shop/files", spec=CLAIMS[0]["spec"])
+    mounted = {"volumes": [{"name": "files", "persistentVolumeClaim": {"claimName": "files"}}]}
+    assert single_points(tmp_path, [*shop(2, pod=mounted), claim]) == {
+        ("Volume shop/files", "Service shop/db", "fails"),
+        ("Volume shop/files", "Service shop/web", "may fail"),
+    }
+
+
+def zoned(name: str, zone: str) -> dict:
+    one = node(name)
+    one["metadata"]["labels"]["topology.kubernetes.io/zone"] = zone
+    return one
+
+
+@pytest.mark.parametrize(
+    ("selector", "lost"), [({"kubernetes.io/hostname": "a"}, "a"), ({"topology.kubernetes.io/zone": "east"}, "east")]
+)
+def test_the_smallest_area_with_all_replicas_is_one(tmp_path, selector, lost):
+    nodes = [zoned("a", "east"), zoned("b", "east"), zoned("c", "west")]
+    (text,) = said(tmp_path, [*nodes, *shop(2, pod={"nodeSelector": selector}), needs("web", "db")], "single-point")
+    assert text.startswith(f"warning {lost}: ")
+    assert text.endswith("shop/db and shop/web (simulated placement)")
+
+
+@pytest.mark.parametrize(("members", "found"), [(2, True), (3, False)])
+def test_a_quorum_that_needs_each_member_is_an_error(tmp_path, members, found):
+    etcd = workload(
+        "etcd", members, kind="StatefulSet", image="quay.io/coreos/etcd:v3.5.0", volumeClaimTemplates=CLAIMS
+    )
+    assert [row[:2] for row in summarise(tmp_path, [etcd], "single-point")] == [("error", "shop/etcd")] * found
+
+
+def test_what_fails_already_is_not_put_down_to_a_loss(tmp_path):
+    down = workload("web", 2, calls="db", pod={"nodeSelector": {"no": "node"}})
+    assert said(tmp_path, [*NODES, down, *shop()[1:]], "single-point") == []
+
+
+def test_without_nodes_the_answer_says_what_is_not_judged(tmp_path):
+    assert any("no nodes" in text for text in gxsim.check(written(tmp_path, shop())).unknown)
+
+
+MIXED = [
+    deployment("ops/agent", PRIVILEGED),
+    *shop(),
+    workload("cache"),
+    service("cache"),
+    workload("api", 2, calls="cache"),
+    workload("jobs", 2, calls="cache"),
+    budget(minAvailable=3),
 ]
 
 
-@pytest.mark.parametrize(
-    ("where", "rules", "has_path"),
-    [
-        ("ops", ["create pods"], True),
-        ("shop", ["create pods"], False),
-        ("open", ["create jobs.batch"], True),
-        ("ops", ["create pods one"], False),
-        ("ops", ["patch deployments.apps admin"], True),
-        ("ops", ["patch deployments.apps other"], False),
-        ("ops", ["patch statefulsets.apps"], False),
-        ("ops", ["patch replicasets.apps"], True),
-        ("shop", ["patch replicasets.apps"], False),
-        ("open", ["patch replicasets.apps"], False),
-        ("ops", ["update replicasets.apps admin-5d8f7c9b6d"], True),
-        ("ops", ["update replicasets.apps admin"], False),
-        ("ops", ["create pods/exec admin-5d8f7c9b6d-x2x4z"], True),
-        ("ops", ["create pods/exec admin-console"], False),
-        ("ops", ["create,delete controllerrevisions.apps"], False),
-        ("ops", ["create pods/exec"], True),
-        ("shop", ["create pods/exec"], False),
-        ("ops", ["patch pods/ephemeralcontainers"], True),
-        ("ops", ["create serviceaccounts/token admin"], True),
-        ("ops", ["create serviceaccounts/token other"], False),
-        ("ops", ["impersonate serviceaccounts"], True),
-        ("", ["impersonate groups"], False),
-        ("", ["impersonate groups", "impersonate users jane"], True),
-        ("shop", ["impersonate groups", "impersonate users"], False),
-        ("", ["list secrets"], False),
-        ("ops", ["get,create secrets"], True),
-        ("", ["get nodes/proxy"], True),
-        ("shop", ["get nodes/proxy"], False),
-        ("", [f"bind clusterroles.{RBAC}"], False),
-        ("", [f"bind clusterroles.{RBAC}", f"create clusterrolebindings.{RBAC}"], True),
-        ("", [f"bind clusterroles.{RBAC} view", f"create clusterrolebindings.{RBAC}"], False),
-        ("", [f"escalate,update clusterroles.{RBAC}"], True),
-        ("", [f"update clusterroles.{RBAC}"], False),
-        ("shop", [f"escalate,patch roles.{RBAC}"], True),
-        ("", [*APPROVING, "approve signers.certificates.k8s.io kubernetes.io/kube-apiserver-client"], True),
-        ("", [*APPROVING, "approve signers.certificates.k8s.io example.com/own"], False),
-        ("", ["patch mutatingwebhookconfigurations.admissionregistration.k8s.io"], True),
-        ("", ["patch validatingwebhookconfigurations.admissionregistration.k8s.io"], False),
-        ("shop", ["create pods", "patch namespaces"], True),
-        ("shop", ["patch namespaces"], False),
-        ("shop", ["* *.*"], True),
-        ("ops", [f"bind clusterroles.{RBAC} edit", f"create rolebindings.{RBAC}"], True),
-        ("shop", [f"bind clusterroles.{RBAC} edit", f"create rolebindings.{RBAC}"], False),
-        ("", [f"bind clusterroles.{RBAC} admin", f"create rolebindings.{RBAC}"], True),
-        ("", [f"bind clusterroles.{RBAC} system:node-proxier", f"create rolebindings.{RBAC}"], False),
-        ("", [f"bind clusterroles.{RBAC} system:kubelet-api-admin", f"create rolebindings.{RBAC}"], False),
-        ("", [f"bind clusterroles.{RBAC} system:kubelet-api-admin", f"create clusterrolebindings.{RBAC}"], True),
-        ("", [f"bind clusterroles.{RBAC}", f"patch clusterrolebindings.{RBAC} cluster-admin"], True),
-        ("", [f"bind clusterroles.{RBAC}", f"patch clusterrolebindings.{RBAC} system:discovery"], False),
-        ("", [f"patch clusterrolebindings.{RBAC}"], False),
-        ("ops", [f"create,escalate,bind roles.{RBAC}", f"create rolebindings.{RBAC}"], True),
-        ("ops", [f"create,escalate roles.{RBAC}", f"create rolebindings.{RBAC}"], False),
-        ("ops", [f"create,bind roles.{RBAC}", f"create rolebindings.{RBAC}"], False),
-        ("", [f"* *.{RBAC}"], True),
-        ("ops", ["create secrets", "get secrets absent"], True),
-        ("ops", ["create,patch secrets"], True),
-        ("ops", ["create,patch deployments.apps absent"], True),
-        ("ops", ["create deployments.apps one", "patch deployments.apps other"], False),
-    ],
-)
-def test_a_permission_is_a_path_only_within_its_scope_and_with_what_it_needs(tmp_path, where, rules, has_path):
-    answer = gxsim.check(written(tmp_path, [*BASE, *granted("shop/web", where, *rules)]))
-    assert ("shop/web" in findings(answer, "escalation")) == has_path
+def test_the_list_goes_by_severity_then_by_what_is_at_stake(tmp_path):
+    rows = gxsim.check(written(tmp_path, MIXED)).findings.rows()
+    assert [(row["rule"], row["object"]) for row in rows] == [
+        ("drain", "shop/web"),
+        ("single-point", "shop/cache"),
+        ("single-point", "shop/db"),
+        ("pod-security", "ops/agent"),
+    ]
 
 
-def test_a_persistent_volume_gets_a_pod_past_pod_security(tmp_path):
-    pods = granted("shop/web", "shop", "create pods", "create persistentvolumeclaims")
-    answer = gxsim.check(written(tmp_path, [*BASE, *pods, *granted("shop/web", "", "create persistentvolumes")]))
-    assert "PersistentVolume" in findings(answer, "escalation")["shop/web"]["message"]
+def test_the_files_for_code_hosts_point_at_the_field(tmp_path):
+    files = {name: tmp_path / "out" / name for name in ("sarif", "junit", "code-quality")}
+    options = [f"--{name}={file}" for name, file in files.items()]
+    objects = [workload("web", 3), budget(minAvailable=3), quota(pods=3), *shop()[2:]]
+    assert CliRunner().invoke(app, ["check", "-f", str(written(tmp_path, objects)), *options]).exit_code == 1
+    results = json.loads(files["sarif"].read_text())["runs"][0]["results"]
+    places = {one["ruleId"]: one["locations"][0]["physicalLocation"] for one in results}
+    lines = {
+        rule: line_of({"file": place["artifactLocation"]["uri"], "line": place["region"]["startLine"]}, tmp_path)
+        for rule, place in places.items()
+    }
+    assert lines == {"quota": "pods: 3", "drain": "minAvailable: 3"}
+    assert len(json.loads(files["code-quality"].read_text())) == len(results)
+    assert "gxsim check" in {one.get("name") for one in ET.parse(files["junit"]).iter()}
 
 
-def test_a_secret_gives_a_token_only_where_such_a_secret_may_exist(tmp_path):
-    reader = [*BASE, *granted("shop/web", "ops", "get secrets")]
-    token = resource("Secret", "ops/token", type="kubernetes.io/service-account-token")
-    token["metadata"]["annotations"] = {"kubernetes.io/service-account.name": "admin"}
-    inputs = [node("a")], [token], [node("a", version="v1.23.0")]
-    paths = [findings(gxsim.check(written(tmp_path, [*reader, *more])), "escalation") for more in inputs]
-    assert ["shop/web" in one for one in paths] == [False, True, True]
-
-
-def projected(**token) -> dict:
-    sources = [{"serviceAccountToken": {"path": "token", **token}}]
-    return {"automountServiceAccountToken": False, "volumes": [{"name": "t", "projected": {"sources": sources}}]}
-
-
-@pytest.mark.parametrize(
-    ("of_account", "spec", "has_path"),
-    [
-        (False, {}, False),
-        (False, {"automountServiceAccountToken": True}, True),
-        (True, {"automountServiceAccountToken": False}, False),
-        (True, projected(), True),
-        (True, projected(audience="vault"), False),
-    ],
-)
-def test_a_path_needs_a_token_that_is_mounted(tmp_path, of_account, spec, has_path):
-    account = resource("ServiceAccount", "ops/admin", automountServiceAccountToken=of_account)
-    objects = [account, deployment("ops/admin", **spec), binding("ops/admin", "cluster-admin")]
-    answer = gxsim.check(written(tmp_path, objects))
-    assert bool(findings(answer, "escalation")) == has_path
-
-
-def mounting(path: str, **mount) -> dict:
-    container = {"name": "app", "volumeMounts": [{"name": "host", "mountPath": "/host", **mount}]}
-    return {"containers": [container], "volumes": [{"name": "host", "hostPath": {"path": path}}]}
-
-
-def adding(capability: str) -> dict:
-    return {"containers": [{"name": "app", "securityContext": {"capabilities": {"add": [capability]}}}]}
-
-
-@pytest.mark.parametrize(
-    ("spec", "has_access"),
-    [
-        ({"containers": [PRIVILEGED]}, True),
-        ({"containers": [PRIVILEGED], "hostUsers": False}, False),
-        ({"initContainers": [PRIVILEGED]}, False),
-        ({"initContainers": [PRIVILEGED | {"restartPolicy": "Always"}]}, True),
-        (adding("SYS_ADMIN"), True),
-        (adding("SYS_PTRACE"), False),
-        (adding("SYS_PTRACE") | {"hostPID": True}, True),
-        (mounting("/", readOnly=True), True),
-        (mounting("/", readOnly=True) | {"securityContext": {"runAsUser": 65534}}, False),
-        (mounting("/", subPath="var/log"), False),
-        (mounting("/var/run/docker.sock", readOnly=True), True),
-        (mounting("/var/lib/kube"), False),
-        (mounting("/opt/cni/bin/"), True),
-        (mounting("/dev"), True),
-        (mounting("/etc/kubernetes/pki/ca.key", readOnly=True), True),
-        (mounting("/etc/kubernetes/pki/ca.crt", readOnly=True), False),
-        (mounting("/run/containerd") | {"securityContext": {"runAsUser": 1000, "runAsGroup": 0}}, True),
-        (mounting("/run/containerd") | {"securityContext": {"runAsUser": 1000, "runAsGroup": 1000}}, False),
-        (mounting("/opt/cni/bin", readOnly=True), False),
-    ],
-)
-def test_only_some_fields_give_a_pod_its_node(spec, has_access):
-    assert bool(host_access(spec)) == has_access
-
-
-def agent_beside_admin(on: str) -> list[dict]:
-    pods = [deployment("open/agent", PRIVILEGED, on), deployment("ops/admin", on="a")]
-    return [node("a"), node("b"), node("server", is_server=True), *pods, binding("ops/admin", "cluster-admin")]
-
-
-@pytest.mark.parametrize(("on", "through"), [("a", "runs Deployment ops/admin"), ("server", "node server"), ("b", "")])
-def test_a_node_gives_the_tokens_of_its_own_pods_and_a_server_all(tmp_path, on, through):
-    path = findings(gxsim.check(written(tmp_path, agent_beside_admin(on))), "escalation").get("open/agent")
-    assert bool(path) == bool(through)
-    if path:
-        assert through in path["message"]
-        assert BY_PLACEMENT not in path["message"]
-        assert line_of(path, tmp_path) == "privileged: true"
-
-
-@pytest.mark.parametrize(("servers", "by_placement"), [("a", True), ("ab", False)])
-def test_a_path_to_a_server_depends_on_placement_where_a_pod_may_get_another_node(tmp_path, servers, by_placement):
-    nodes = [node(name, is_server=name in servers) for name in "ab"]
-    agent = deployment("open/agent", PRIVILEGED)
-    agent["spec"]["replicas"] = 2
-    path = findings(gxsim.check(written(tmp_path, [*nodes, agent])), "escalation")["open/agent"]
-    assert (BY_PLACEMENT in path["message"]) == by_placement
-
-
-def test_a_path_depends_on_placement_where_only_one_of_its_pods_is_pinned(tmp_path):
-    admin = deployment("ops/admin")
-    admin["spec"]["replicas"] = 2
-    objects = [node("a"), node("b"), deployment("open/agent", PRIVILEGED, "a"), admin]
-    answer = gxsim.check(written(tmp_path, [*objects, binding("ops/admin", "cluster-admin")]))
-    assert BY_PLACEMENT in findings(answer, "escalation")["open/agent"]["message"]
-
-
-def test_a_built_in_role_has_one_row_for_each_power(tmp_path):
-    powers = [*gxsim.check(written(tmp_path, [binding("ops/tool", "admin", "ops")])).powers.columns["power"]]
-    assert "create-pods" in powers
-    assert len(powers) == len(set(powers))
-
-
-def test_null_in_a_list_of_a_role_is_an_empty_item(tmp_path):
-    role, bound = granted("ops/tool", "ops", "get secrets")
-    role["rules"][0] |= {"apiGroups": [None], "verbs": [None, "get"]}
-    assert [*gxsim.check(written(tmp_path, [role, bound])).powers.columns["power"]] == ["secrets"]
-
-
-def test_a_null_rule_of_a_role_is_refused_as_an_empty_one(tmp_path):
-    with pytest.raises(ScenarioError, match="verbs must contain at least one value"):
-        gxsim.check(
-            written(tmp_path, [node("a"), resource("Role", "ops/tool", f"{RBAC}/v1", rules=[None])]), strict=True
-        )
-
-
-def as_cron_job(workload: dict) -> dict:
-    template = workload["spec"]["template"]
-    template["spec"]["restartPolicy"] = "Never"
-    spec = {"schedule": "0 1 * * *", "jobTemplate": {"spec": {"template": template}}}
-    return workload | {"apiVersion": "batch/v1", "kind": "CronJob", "spec": spec}
-
-
-@pytest.mark.parametrize("row", [3, 4], ids=["agent", "admin"])
-@pytest.mark.parametrize(("on", "has_path"), [("a", True), ("b", False)])
-def test_pods_that_do_not_run_yet_count_on_the_nodes_that_they_may_get(tmp_path, row, on, has_path):
-    objects = agent_beside_admin(on)
-    objects[row] = as_cron_job(objects[row])
-    assert ("open/agent" in findings(gxsim.check(written(tmp_path, objects)), "escalation")) == has_path
-
-
-@pytest.mark.parametrize(("path", "has_path"), [("/", True), ("/mnt/data", False)])
-def test_a_folder_of_the_node_counts_behind_a_claim(tmp_path, path, has_path):
-    common, size = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}, {"storage": "1Gi"}
-    volume = resource("PersistentVolume", "disk", spec=common | {"capacity": size, "hostPath": {"path": path}})
-    claim = resource("PersistentVolumeClaim", "shop/data", spec=common | {"resources": {"requests": size}})
-    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
-    user = deployment("shop/db", {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}, volumes=volumes)
-    answer = gxsim.check(written(tmp_path, [node("a"), *BASE, volume, claim, user]))
-    assert ("shop/db" in findings(answer, "escalation")) == has_path
-
-
-@pytest.mark.parametrize(("name", "rules"), [("own", {"escalation", "power"}), ("metrics-server", {"power"})])
-def test_neither_kube_system_nor_a_priority_class_hides_what_the_user_adds(tmp_path, name, rules):
-    workload = deployment(f"kube-system/{name}", priorityClassName="system-cluster-critical")
-    answer = gxsim.check(written(tmp_path, [workload, binding(f"kube-system/{name}", "cluster-admin")]))
-    assert {row["rule"] for row in answer.findings.rows() if row["severity"] == "error"} == rules
+def test_a_file_of_the_input_is_not_overwritten(tmp_path):
+    file = str(written(tmp_path, shop()))
+    assert "would be overwritten" in str(CliRunner().invoke(app, ["check", "-f", file, "--sarif", file]).exception)
 
 
 @pytest.mark.slow
-def test_a_token_that_a_snapshot_cannot_show_is_said_to_be_assumed(tmp_path):
-    snapshot = json.loads(gzip.decompress(SNAPSHOT.read_bytes()))
-    snapshot["items"] = [item for item in snapshot["items"] if item["kind"] != "ServiceAccount"]
-    (tmp_path / "cluster.json").write_text(json.dumps(snapshot))
-    answer = gxsim.check([tmp_path / "cluster.json", written(tmp_path, [namespace("ops"), *BASE[4:]])])
-    assert any("ops/admin" in text for text in answer.unknown)
+@pytest.mark.parametrize("path", ["gx", SNAPSHOT], ids=["gx", "snapshot"])
+def test_the_points_in_a_node_stop_the_services_that_its_played_loss_stops(path):
+    placed, played, worked_out = gxsim.place(path), defaultdict(set), defaultdict(set)
+    for row in gxsim.survive(path, sizes=1, jobs=1, score=False).tables["failing_by_loss"].rows():
+        if row["lost"] in placed.state.node_index and (row["kind"], row["state"]) == ("Service", "fails"):
+            played[row["lost"]].add(row["object"])
+    for point in SinglePoints(placed.state, placed.case.model).found:
+        for row in placed.state.pod_node[list(point.pods)] if point.lost.kind in ("Pod", "Node") else ():
+            services = (one.key for one in (*point.hit, *point.fails) if one.kind == "Service")
+            worked_out[placed.state.nodes[row].name].update(services)
+    assert len(played) > 2
+    assert worked_out == played
 
 
-def path_of_web(folder: Path, objects: list[dict]) -> list[str]:
-    rows = gxsim.check(written(folder, objects)).escalation_paths.rows()
-    return [row["how"] for row in rows if row["workload"] == "shop/web"]
+# Why the findings of each input hold, as read in its manifests; model-labelled. The other sets have none.
+ONE_EACH = "Each of these Deployments has one replica, and its callers name its Service in their environment."
+REASONS = {
+    "GoogleCloudPlatform+microservices-demo": ONE_EACH,
+    "argoproj+argo-cd": "Redis has one replica. The need is guessed from its name; its network policy shows the call.",
+    "hyperledger+fabric-samples": "All pods of an organisation mount its one claim, the three orderers, too.",
+    "np-guard+netpol-analyzer/tests/netpol-analysis-example-minimal": ONE_EACH,
+    "np-guard+netpol-analyzer/tests/onlineboutique_workloads": ONE_EACH,
+    "gx": "Two budgets ask for both replicas. Primaries, peers, CouchDB, CoreDNS and the ingress have one pod each.",
+    "snapshot": "As gx; the quotas of the test networks admit too few claims, and these run on one node.",
+}
+APPLICATIONS = {"alibaba+open-simulator": "example/application"}  # its other folders are other clusters
 
 
-def stateful_set(key: str, replicas: int) -> dict:
-    made = deployment(key, serviceAccountName="admin")
-    return made | {"kind": "StatefulSet", "spec": made["spec"] | {"replicas": replicas}}
-
-
-def cron_job(key: str) -> dict:
-    template = deployment(key, serviceAccountName="admin", restartPolicy="Never")["spec"]["template"]
-    return resource(
-        "CronJob", key, "batch/v1", spec={"schedule": "@daily", "jobTemplate": {"spec": {"template": template}}}
-    )
-
-
-def exported(*objects: dict) -> list[dict]:
-    uids = (f"{one['kind']}-{one['metadata']['name']}" for one in objects)
-    metadata = (one["metadata"] | {"uid": uid, "resourceVersion": "1"} for one, uid in zip(objects, uids, strict=True))
-    return [one | {"metadata": own} for one, own in zip(objects, metadata, strict=True)]
-
-
-@pytest.mark.parametrize(
-    ("rules", "has_path"),
-    [
-        (["create,delete controllerrevisions.apps"], True),
-        (["create controllerrevisions.apps", "patch statefulsets/status.apps db"], True),
-        (["create controllerrevisions.apps", "delete controllerrevisions.apps other-5d8f7c9b6d"], False),
-        (["create,patch,update controllerrevisions.apps"], False),
-        (["create pods/exec db-2"], True),
-        (["create pods/exec db-3"], False),
-        (["create pods/exec report-29000000-x2x4z"], True),
-        (["patch,update jobs.batch"], False),
-    ],
-)
-def test_what_controllers_make_counts_where_it_decides_what_runs(tmp_path, rules, has_path):
-    objects = [*BASE, stateful_set("ops/db", 3), cron_job("ops/report"), *granted("shop/web", "ops", *rules)]
-    assert bool(path_of_web(tmp_path, objects)) == has_path
-
-
-@pytest.mark.parametrize(("name", "has_path"), [("", True), ("admin-5d8f7c9b6d", True), ("admin-7777777777", False)])
-def test_a_snapshot_has_the_names_of_replica_sets(tmp_path, name, has_path):
-    owner = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "admin", "uid": "Deployment-admin"}
-    replica_set = resource("ReplicaSet", "ops/admin-5d8f7c9b6d", "apps/v1", spec=BASE[4]["spec"])
-    replica_set["metadata"]["ownerReferences"] = [owner | {"controller": True}]
-    objects = exported(node("a"), *BASE, replica_set, *granted("shop/web", "ops", f"patch replicasets.apps {name}"))
-    assert any("ReplicaSet ops/admin-5d8f7c9b6d," in how for how in path_of_web(tmp_path, objects)) == has_path
-
-
-def test_requests_of_one_step_may_be_made_as_several_subjects(tmp_path):
-    rules = *granted("shop/web", "shop", "create pods"), *granted("shop/labeller", "shop", "patch namespaces")
-    answer = gxsim.check(written(tmp_path, [*BASE, *rules]))
-    steps = [row["how"] for row in answer.escalation_paths.rows() if row["workload"] == "shop/web"]
-    bindings = ("shop/web-of-web", "shop/labeller-of-labeller")
-    assert [[name in step for name in bindings] for step in steps[1:3]] == [[True, False], [True, True]]
-
-
-def test_a_namespace_without_workloads_has_the_account_default(tmp_path):
-    objects = [*BASE[:4], binding("system:serviceaccounts:ops", "cluster-admin")]
-    assert path_of_web(tmp_path, [*objects, *granted("shop/web", "ops", "create pods")])
-
-
-@pytest.mark.parametrize(
-    ("rules", "has_path"),
-    [
-        (["create pods", "create serviceaccounts/token admin"], False),
-        (["create pods", "create serviceaccounts"], True),
-        (["create serviceaccounts"], False),
-        (["impersonate serviceaccounts"], True),
-    ],
-)
-def test_a_bound_account_that_a_snapshot_lacks_has_to_be_created_or_impersonated(tmp_path, rules, has_path):
-    objects = (
-        node("a"),
-        *BASE[:4],
-        BASE[5],
-        resource("ServiceAccount", "ops/default"),
-        *granted("shop/web", "ops", *rules),
-    )
-    assert bool(path_of_web(tmp_path, exported(*objects))) == has_path
-
-
-def test_without_nodes_it_is_unknown_which_pods_share_one(tmp_path):
-    answer = gxsim.check(written(tmp_path, agent_beside_admin("a")[3:]))
-    assert "open/agent" not in findings(answer, "escalation")
-    assert any("open/agent" in text for text in answer.unknown)
-
-
-def test_the_proposed_change_is_the_one_that_leaves_fewest_paths(tmp_path):
-    others = [*granted("shop/web", "ops", "create pods/exec"), *granted("shop/api", "ops", "create pods")]
-    answer = gxsim.check(written(tmp_path, [*BASE, deployment("shop/api"), *others]))
-    assert "ClusterRoleBinding admin-cluster-admin" in answer.best_cut.advice
-    assert answer.best_cut.workloads == 3
-
-
-def test_a_change_that_leaves_a_longer_path_is_not_proposed(tmp_path):
-    objects = [node("a", is_server=True), *BASE[:3], *BASE[4:], *granted("ops/admin", "open", "create pods")]
-    assert gxsim.check(written(tmp_path, objects)).best_cut.advice.endswith("token in Deployment ops/admin")
-
-
-def test_a_power_is_found_at_its_rule_with_scope_and_workloads(tmp_path):
-    rules = ("get configmaps", "get secrets own", "list secrets")
-    answer = gxsim.check(written(tmp_path, [deployment("shop/web"), *granted("shop/web", "shop", *rules)]))
-    (row,) = answer.findings.rows()
-    assert (row["object"], row["rule"], row["cause"]) == ("shop/web", "power", "RoleBinding shop/web-of-web")
-    assert {(power["scope"], power["workloads"]) for power in answer.powers.rows()} >= {("in shop", "shop/web")}
-    assert "- list" in (tmp_path / "all.yaml").read_text().splitlines()[row["line"] + 4]
-    assert not answer.fails
-    assert gxsim.check(tmp_path, fail_on="warning").fails
-
-
-@pytest.mark.parametrize(
-    ("subject", "text", "severity"),
-    [
-        ("system:unauthenticated", "list secrets", "error"),
-        ("system:serviceaccounts", "list secrets", "error"),
-        ("system:authenticated", "list pods", "warning"),
-        ("shop/default", "list pods", "warning"),
-    ],
-)
-def test_a_grant_to_all_or_to_a_default_account_is_a_finding(tmp_path, subject, text, severity):
-    answer = gxsim.check(written(tmp_path, granted(subject, "", text)))
-    assert findings(answer, "open-grant")[subject]["severity"] == severity
-
-
-def test_what_is_shipped_is_no_finding_but_a_path_through_it_is(tmp_path):
-    shipped = [deployment("kube-system/coredns"), binding("kube-system/coredns", "edit")]
-    objects = [*shipped, deployment("shop/web"), *granted("shop/web", "kube-system", "create pods/exec")]
-    answer = gxsim.check(written(tmp_path, objects))
-    assert set(answer.findings.columns["object"]) == {"shop/web"}
-    assert findings(answer, "escalation")
-
-
-@pytest.mark.parametrize(
-    ("level", "container", "severities"),
-    [("baseline", PRIVILEGED, ["error"]), ("", PRIVILEGED, ["warning"]), ("restricted", {}, ["error"]), ("", {}, [])],
-)
-def test_a_violation_is_an_error_where_its_level_is_enforced(tmp_path, level, container, severities):
-    answer = gxsim.check(written(tmp_path, [namespace("shop", level), deployment("shop/web", container)]))
-    assert list(answer.findings.columns["severity"]) == severities
-    assert "restricted" in answer.pod_security.columns["level"]
-
-
-def test_a_bare_pod_that_is_refused_is_an_error_at_its_field(tmp_path):
-    pod = resource("Pod", "shop/debug", spec={"containers": [{"name": "app", "image": "app:1"}], "hostPID": True})
-    (row,) = gxsim.check(written(tmp_path, [namespace("shop", "baseline"), pod])).findings.rows()
-    assert (row["severity"], line_of(row, tmp_path)) == ("error", "hostPID: true")
+def transcript(name: str, path: Path | str) -> str:
+    variables = dict(pair.split("=") for pair in VARIABLES.get(name, "").split())
+    rows = (row for row in gxsim.check(path, variables=variables).findings.rows() if row["rule"] in RULES)
+    lines = [f"{row['severity']} {row['rule']} {row['object']}: {row['message']}" for row in rows]
+    assert bool(lines) == (name in REASONS)
+    return "\n".join([f"# {name}: {REASONS.get(name, 'no finding.')}", *lines]) + "\n"
 
 
 @pytest.mark.slow
-def test_a_snapshot_without_the_kinds_of_rbac_says_so_in_its_answer():
-    result = CliRunner().invoke(app, ["check", "-f", str(SNAPSHOT), "-o", "json"])
-    assert "RBAC" in json.loads(result.stdout)["unknown"][0]
+@pytest.mark.skipif(not THIRD_PARTY.is_dir(), reason="other people's manifests are not beside this checkout")
+def test_real_inputs_have_only_findings_with_a_reason(request):
+    inputs = {name: THIRD_PARTY / name / APPLICATIONS.get(name, "") for name in OTHER_PEOPLES}
+    now = "\n".join(transcript(*one) for one in (inputs | {"gx": "gx", "snapshot": SNAPSHOT}).items())
+    if request.config.getoption("--rewrite", default=False):
+        TRANSCRIPT.write_text(now)
+    assert now == TRANSCRIPT.read_text()
 
 
-def test_an_exception_accepts_a_finding_and_the_exit_code_follows(tmp_path):
-    command = ["check", "-f", str(written(tmp_path, BASE))]
-    exception = {"object": "ops/admin", "rule": "*", "reason": "It deploys all.", "lastDay": "2999-01-01"}
-    suite = written(
-        tmp_path, [resource("BenchSuite", "s", "gxsim/v1alpha1", spec={"exceptions": [exception]})], "s.yaml"
-    )
-    more = [], ["--suite", str(suite)], ["-n", "shop"]
-    assert [CliRunner().invoke(app, [*command, *own]).exit_code for own in more] == [1, 0, 0]
+def test_no_node_is_a_single_point_where_the_input_lacks_others(tmp_path):
+    far = resource("Pod", "shop/far", spec={"nodeName": "absent", "containers": [{"name": "app", "image": "app:1"}]})
+    objects = [node("a"), workload("web", 2), service("web")]
+    assert "a" in gxsim.check(written(tmp_path, objects)).single_points.columns["object"]
+    checked = gxsim.check(written(tmp_path, [*objects, far]))
+    assert not len(checked.single_points)
+    assert any("zone failures" in text for text in checked.unknown)
 
 
-def test_an_unknown_severity_is_refused(tmp_path):
-    with pytest.raises(ScenarioError, match="expected one of error, warning, never, got 'all'"):
-        gxsim.check(written(tmp_path, BASE), fail_on="all")
-
-
-def changed(folder: Path, old: list[dict], new: list[dict]) -> list[tuple[str, str, str, str]]:
-    """Object, rule, severity and the text of the line of each finding between two sides."""
-    sides = (written(folder, [node("a"), *objects], name) for objects, name in ((old, "old.yaml"), (new, "new.yaml")))
-    rows = gxsim.diff(*sides).findings.rows()
-    return [(row["object"], row["rule"], row["severity"], line_of(row, folder)) for row in rows]
-
-
-def test_diff_reports_a_new_rule_with_its_path_and_not_what_was_there(tmp_path):
-    old, new = (granted("shop/web", "ops", "list secrets", *more) for more in ([], ["create pods/exec"]))
-    assert changed(tmp_path, [*BASE, *old], [*BASE, *new]) == [
-        ("shop/web", "escalation", "error", "- apiGroups:"),
-        ("shop/web", "power", "warning", "- apiGroups:"),
-    ]
-
-
-@pytest.mark.parametrize(("container", "on"), [({}, "server"), (PRIVILEGED, "a")])
-def test_diff_reports_a_new_path_where_no_side_has_a_binding(tmp_path, container, on):
-    server = node("server", is_server=True)
-    old, new = deployment("open/agent", container, on), deployment("open/agent", PRIVILEGED, "server")
-    assert ("open/agent", "escalation", "error") in [row[:3] for row in changed(tmp_path, [server, old], [server, new])]
-
-
-def test_diff_reports_the_path_that_the_replica_set_of_a_new_deployment_opens(tmp_path):
-    old = [*BASE[:4], BASE[5], *granted("shop/web", "ops", "patch replicasets.apps")]
-    new = [*old, resource("Secret", "ops/other"), deployment("ops/tool")]
-    (row,) = (row for row in changed(tmp_path, old, new) if row[1] == "escalation")
-    assert row == ("shop/web", "escalation", "error", "apiVersion: apps/v1")
-
-
-def test_diff_reports_the_path_to_a_named_pod_that_more_replicas_bring(tmp_path):
-    old, new = ([*BASE, *granted("shop/web", "ops", "get pods/exec db-1"), stateful_set("ops/db", n)] for n in (1, 2))
-    assert ("shop/web", "escalation", "error", "replicas: 2") in changed(tmp_path, old, new)
-
-
-def test_diff_reports_a_pod_that_takes_a_powerful_account(tmp_path):
-    old, new = (deployment("ops/job", serviceAccountName=name) for name in ("job", "admin"))
-    base = [*BASE, resource("ServiceAccount", "ops/admin")]
-    assert changed(tmp_path, [*base, old], [*base, new]) == [
-        ("ops/job", "escalation", "error", "serviceAccountName: admin")
-    ]
-
-
-def test_diff_reports_an_account_that_begins_to_mount_its_token(tmp_path):
-    old, new = (resource("ServiceAccount", "shop/web", automountServiceAccountToken=value) for value in (False, True))
-    base = [*BASE, *granted("shop/web", "shop", "list secrets")]
-    assert changed(tmp_path, [*base, old], [*base, new]) == [
-        ("shop/web", "power", "warning", "automountServiceAccountToken: true")
-    ]
-
-
-def test_diff_warns_of_a_lost_permission_only_where_pods_run_under_the_account(tmp_path):
-    old, new = (
-        [*BASE, *granted("shop/web", "shop", text), *granted("shop/idle", "shop", text)]
-        for text in ("get,list pods", "get pods")
-    )
-    assert [row[:3] for row in changed(tmp_path, old, new)] == [("shop/web", "lost-permission", "warning")]
-
-
-def test_diff_says_nothing_of_the_same_permissions_in_other_words(tmp_path):
-    old, new = (
-        granted("shop/web", "shop", "get,list secrets"),
-        granted("shop/web", "shop", "list secrets", "get secrets"),
-    )
-    assert not changed(tmp_path, [*BASE, *old], [*BASE, *new])
+@pytest.mark.parametrize(("labels", "found"), [({"tier": "control-plane"}, []), ({}, ["kube-system/etcd-a"])])
+def test_the_file_of_a_static_pod_of_the_control_plane_is_shipped(tmp_path, labels, found):
+    spec = {"nodeName": "a", "hostNetwork": True, "containers": [{"name": "etcd", "image": "etcd:3"}]}
+    path = written(tmp_path, [node("a"), resource("Pod", "kube-system/etcd-a", labels=labels, spec=spec)])
+    assert [*findings(gxsim.check(path), "pod-security")] == found

@@ -1,4 +1,4 @@
-"""The search for paths to cluster-admin finds what the fixed point of ``tests/reference`` finds."""
+"""The escalation path search agrees with the fixed-point implementation in ``tests/reference``."""
 
 import json
 from random import Random

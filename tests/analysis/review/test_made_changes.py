@@ -1,6 +1,6 @@
-"""``gxsim diff --base`` on changes that a generator makes to the documented cluster and to other people's manifests.
+"""``gxsim diff --base`` on generated changes to the documented cluster and to third-party manifests.
 
-``GXSIM_CHANGE_SEEDS=1-5`` takes these seeds in place of 0: each gives other places. ``-s`` shows the counts.
+``GXSIM_CHANGE_SEEDS=1-5`` uses these seeds instead of 0; each edits other objects. ``-s`` prints the counts.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""Kernels against obvious loops and closed forms."""
+"""Kernels against simple reference loops and closed forms."""
 
 from itertools import combinations
 

@@ -1,4 +1,4 @@
-"""What ``gxsim diff`` finds on the way from a route to a pod."""
+"""Route backends, Service endpoints and targetPorts in ``gxsim diff``."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""The RBAC authorizer against a kube-apiserver and against its slow twin."""
+"""The RBAC authorizer against recordings of a kube-apiserver and against the slow reference implementation."""
 
 import pytest
 from hypothesis import given, settings

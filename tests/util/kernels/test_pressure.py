@@ -1,4 +1,4 @@
-"""A disk that runs full: thresholds, image garbage collection, the order of evictions, and how it ends."""
+"""Disk pressure: thresholds, image garbage collection, eviction order and recovery."""
 
 import numpy as np
 from hypothesis import given

@@ -1,4 +1,4 @@
-"""Outbox polls, block cutting and stations against the loops anybody would write."""
+"""Outbox polling, block cutting and stations against simple reference loops."""
 
 import heapq
 

@@ -1,4 +1,4 @@
-"""Which losses ``gxsim diff`` plays, and what it blames on the change."""
+"""The node and zone failures that ``gxsim diff`` simulates, and the outages that it blames on the change."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""What ``gxsim diff`` finds: each rule names the object, the line that causes it, and how bad it is."""
+"""The rules of ``gxsim diff``: each finding has the right object, source line and severity."""
 
 import json
 from pathlib import Path

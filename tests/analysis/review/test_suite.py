@@ -1,4 +1,4 @@
-"""What a suite expects and accepts, and what a change does to headroom and cost."""
+"""Expectations and exceptions of a suite, and the effect of a change on headroom and cost."""
 
 import json
 import os

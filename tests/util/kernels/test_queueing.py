@@ -1,4 +1,4 @@
-"""Queueing kernels against event loops fed the same draws, bit by bit, and against themselves cut anywhere."""
+"""Queueing kernels match event loops with the same draws bit for bit, however time is split."""
 
 import numpy as np
 import pytest

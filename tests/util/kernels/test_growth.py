@@ -1,4 +1,4 @@
-"""Growth, retention and copies against their closed forms."""
+"""Growth, retention and backups against their closed forms."""
 
 import numpy as np
 import pytest

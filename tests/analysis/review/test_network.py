@@ -1,4 +1,4 @@
-"""What ``gxsim diff`` says of network policies: what a change opens and closes, and what it cuts."""
+"""Network policies in ``gxsim diff``: opened and closed connections, and denied dependencies."""
 
 from copy import deepcopy
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""``gxsim diff`` finds a harmful change also in another kind of workload, or made through another object."""
+"""``gxsim diff`` also finds a harmful change in other workload kinds, or when it is made through another object."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""``gxsim diff`` with a snapshot on both sides: what differed before is said once, and is no finding."""
+"""``gxsim diff`` with a snapshot on both sides: drift is reported once, and is not a finding."""
 
 import re
 

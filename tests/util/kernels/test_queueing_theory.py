@@ -1,4 +1,4 @@
-"""Stations against closed forms. Bounds are confidence intervals over independent lanes, at 99.9 % unless said."""
+"""Stations against closed forms. Bounds are 99.9% confidence intervals over independent lanes, unless noted."""
 
 import math
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""What a network policy refuses already is a finding of ``check``, and ``diff`` says which channel stops."""
+"""``check`` reports traffic that a policy already denies, and ``diff`` names the channel that stops."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""``gxsim diff`` does not call an edit harmless whose effect the input or the model leaves unknown."""
+"""``gxsim diff`` does not call an edit harmless if its effect is unknown."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Changes after which pods do not get their image, or a Service has a port of another protocol."""
+"""Changes that make an image unavailable, or give a Service port another protocol."""
 
 from pathlib import Path
 from typing import Any

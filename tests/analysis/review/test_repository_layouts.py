@@ -1,4 +1,4 @@
-"""``gxsim diff --base`` on layouts in which one version of a file could be taken for both sides."""
+"""``gxsim diff --base`` on layouts in which both sides could mistakenly read the same version of a file."""
 
 import shutil
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""``gxsim diff`` on edits that could pass as without effect: refused updates, second definitions, skipped files."""
+"""``gxsim diff`` on edits that may seem harmless: rejected updates, duplicate definitions and skipped files."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Names with wildcards."""
+"""Matching names against glob patterns."""
 
 from fnmatch import fnmatchcase
 

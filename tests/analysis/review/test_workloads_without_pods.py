@@ -1,4 +1,4 @@
-"""``gxsim diff`` on workloads that need what the cluster has and the repository lacks."""
+"""``gxsim diff`` on workloads that need objects which the cluster has and the repository lacks."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""``gxsim check``: selectors, topology keys and alerts that match nothing or too much, and what is no such finding."""
+"""``gxsim check``: selectors, topology keys and alerts that match nothing or too much, without false positives."""
 
 import gzip
 import json

@@ -1,4 +1,4 @@
-"""Files are written whole or not at all, and a folder holds the files of one run."""
+"""Files are written atomically, and an output folder holds the files of one run."""
 
 import gzip
 import subprocess
