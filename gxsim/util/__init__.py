@@ -1,5 +1,4 @@
 """General helpers: units, random streams, CSV and file handling, worker processes and numerical ``kernels``.
 
-The modules are independent; ``units`` and ``rng`` are the most used. They import nothing of gxsim outside this package
-except ``errors`` and ``version``.
+Start with ``units`` or ``rng``. The package imports nothing else from gxsim except ``errors`` and ``version``.
 """

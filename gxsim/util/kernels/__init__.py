@@ -1,4 +1,4 @@
-"""Pure numerical functions on numpy arrays, with no knowledge of gxsim's objects.
+"""Numerical functions on numpy arrays. They import nothing from gxsim outside this package.
 
 ``fit``, ``spread`` and ``normalise`` serve the scheduler; ``queueing`` and ``upstream`` the traffic simulation;
 ``election``, ``quorum`` and ``batching`` consensus and Fabric; ``levels``, ``growth`` and ``pressure`` disks and
