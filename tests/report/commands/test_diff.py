@@ -11,6 +11,7 @@ from gxsim.report.ci import comment
 from gxsim.report.commands.diff import diff_answer
 from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, screen
+from tests.support.cases.capacity import constrained_deployment
 from tests.support.cases.diffs import BUDGET, FREE, NODES, PROBE, WEB
 from tests.support.paths import SHARED
 
@@ -90,3 +91,29 @@ def test_fits_the_screen(name, tmp_path):
     review = gxsim.diff([path, old], [path, new])
     assert review.fails
     assert_fits_screen(screen(review))
+
+
+def diff_objects(folder, old, new):
+    return gxsim.diff(builders.write_yaml(folder / "old.yaml", old), builders.write_yaml(folder / "new.yaml", new))
+
+
+def test_a_stalled_rollout_names_the_field_to_correct(tmp_path):
+    nodes, selector = [builders.node(name) for name in "ab"], {"nodeSelector": {"pool": "none"}}
+    review = diff_objects(
+        tmp_path, [*nodes, builders.deployment("web", 2)], [*nodes, builders.deployment("web", 2, pod_spec=selector)]
+    )
+    assert "nodeSelector" in next(row["fix"] for row in review.findings.rows() if row["rule"] == "not-ready")
+
+
+def test_daemons_on_added_nodes_are_not_growth(tmp_path):
+    agent = constrained_deployment("agent", 1, 1) | {"kind": "DaemonSet"}
+    del agent["spec"]["replicas"]
+    old = [builders.node("a"), builders.node("b"), agent]
+    assert "capacity" not in diff_objects(tmp_path, old, [*old, builders.node("c")]).findings.columns["rule"]
+
+
+def test_a_lower_cost_is_stated(tmp_path):
+    nodes = [builders.node(name, labels={"node.kubernetes.io/instance-type": "m6i.xlarge"}) for name in "abc"]
+    web = builders.deployment("web", 1)
+    facts = diff_answer(diff_objects(tmp_path, [*nodes, web], [*nodes[:2], web])).facts
+    assert any(fact.startswith("Monthly cost:") for fact in facts)

@@ -60,7 +60,7 @@ def _fix(side: Side, key: Key, coverage: Guard) -> str:
     """Suggest a fix, but never advise relaxing a PDB that an operator may own: operators use them to protect data."""
     owner = side.workloads.get(key)
     if owner is None or owner.workload.operator_owner or coverage.budgets[0].owner:
-        return f"Find out what PDB {coverage.budgets[0].name} protects before you drain; an operator may own it"
+        return f"Find out what PDB {coverage.budgets[0].name} protects; an operator may own it"
     return coverage.fix
 
 

@@ -43,7 +43,7 @@ def node_loss_findings(inspection: Inspection) -> Iterator[Finding]:
                 problem=f"failure takes down {impact}",
                 fix="Run three control-plane nodes"
                 if CONTROL_PLANE in down
-                else f"Replicate the workloads that run only on {name}",
+                else f"Run the pods behind {listed([vertex.name for vertex in down], 2)} on more than one node",
                 failed_node=name,
                 weight=len(down),
             )
@@ -76,7 +76,7 @@ def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:
         before="",
         after=str(len(shortages[worst])),
         message=f"no N-1 capacity for {nodes}. Losing {worst} leaves {pods} of {workloads} Pending",
-        problem=f"a node failure leaves up to {pods} Pending",
+        problem=f"no capacity for {pods} after a node failure",
         summary=summary,
         why=listed(_shortages(shortages[worst][0][1])),
     )

@@ -220,7 +220,10 @@ def _impact(inspection: Inspection, point: SinglePoint, fails: Sequence[Vertex],
         return "takes down cluster DNS"
     down = list(dict.fromkeys((*fails, *point.further_paths, *_services_down(inspection, point))))
     verb, affected = ("takes down", down) if down else ("may take down", may_fail)
-    for kind, noun in ((PATH, "request path"), (CHANNEL, "channel"), (SERVICE, "Service")):
+    nouns = [(PATH, "request path"), (CHANNEL, "channel"), (SERVICE, "Service")]
+    if point.lost.kind == NODE:  # in Services, as every other finding and command measures a node failure
+        nouns.insert(0, nouns.pop())
+    for kind, noun in nouns:
         if count := sum(vertex.kind == kind for vertex in affected):
             return f"{verb} {counted(count, noun)}"
     return f"{verb} {counted(len(affected), 'dependant')}"

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.core.reschedule import losses
+from gxsim.analysis.core.reschedule import belongs_to_node, losses, pods_on
 from gxsim.analysis.headroom.free_capacity import RoomsAfterLosses, Search, room
 from gxsim.analysis.headroom.requested_increment import median_pod
 from gxsim.analysis.placement.increments import OnePod
@@ -60,8 +60,19 @@ def _grown_workload(change: Change) -> Key | None:
 def _more_requested(change: Change) -> list[str]:
     """Describe the growth of total CPU and memory requests, such as ``+2 CPU``; empty if neither grows."""
     totals = [side.requested + _of_waiting(change, side) for side in (change.restarted, change.new)]
+    totals[1] = totals[1] - _daemons_on_added_nodes(change)
     amounts = ((CPU, "CPU", human_cpu), (MEMORY, "memory", human_bytes))
     return [f"+{text(totals[1][i] - totals[0][i])} {name}" for i, name, text in amounts if totals[1][i] > totals[0][i]]
+
+
+def _daemons_on_added_nodes(change: Change) -> np.ndarray | int:
+    """Sum the requests of the DaemonSet and static pods of new nodes, which take no capacity from the others."""
+    state = change.new.state
+    added = [row for name, row in state.node_index.items() if name not in change.old.state.node_index]
+    templates = (
+        state.templates[state.pod_template[pod]] for pod in pods_on(state, added) if belongs_to_node(state, pod)
+    )
+    return sum(state.requests_of(template, template.requests) for template in templates)
 
 
 def _of_waiting(change: Change, side: Side) -> np.ndarray | int:

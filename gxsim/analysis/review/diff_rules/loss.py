@@ -18,7 +18,7 @@ from gxsim.analysis.review.base.change import Change, Side
 from gxsim.analysis.review.diff_rules.control_plane import control_plane_findings, leader_of, servers_of
 from gxsim.analysis.review.diff_rules.loss_areas import NODE, ZONE, Spread, label_with_leader, related_workloads
 from gxsim.analysis.review.diff_rules.stranded_workloads import newly_stranded
-from gxsim.analysis.review.findings import CUT, ERROR, WARNING, Downtime, Finding, Key, key_of
+from gxsim.analysis.review.findings import CUT, ERROR, WARNING, Downtime, Finding, Key, key_of, name_of
 from gxsim.kube.state import NO_OWNER, root_of
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.simulation.dependencies.graph import Vertex, group_vertex
@@ -27,7 +27,7 @@ from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.states import FAILS
 from gxsim.simulation.results.health import outage_table
 from gxsim.util.progress import SIMULATE, step
-from gxsim.util.units import human_duration
+from gxsim.util.units import human_duration, listed
 
 # Up to this many pods, every zone and the control-plane leader are failed, on both sides. The limit is assumed.
 SMALL_PODS = 300
@@ -333,6 +333,10 @@ class Comparison:
         before_s = before.lasts_s if before else 0.0
         failure = label_with_leader(outage.area, self.new.leader)
         message = f"losing {failure} takes it down {duration} ({'new' if is_new else f'was {was}'}): {cause}"
+        exposed = subject.name
+        if outage.why:
+            dependencies = [name_of(key) for key in outage.needed]
+            exposed = listed(dependencies, 2) if dependencies else f"the dependencies of {subject.name}"
         return Finding(
             object=subject.name,
             rule=f"{outage.area.kind}-loss",
@@ -341,9 +345,7 @@ class Comparison:
             after=after,
             message=f"{message}. {BY_CHANCE}" if is_due_to_scoring else message,
             summary=f"losing {outage.area.label} now takes down {subject.name}{' for longer' if before else ''}",
-            fix=f"Keep the dependencies of {subject.name} available without {outage.area.label}"
-            if outage.why
-            else f"Spread {subject.name} across {outage.area.kind}s, with spare capacity to reschedule it",
+            fix=f"Spread {exposed} across {outage.area.kind}s, with spare capacity to reschedule it",
             failed_node=outage.area.name if outage.area.kind == NODE else "",
             downtime=Downtime(outage.area.label, None if is_new else before_s, outage.lasts_s),
             cause=key_of(f"Service {subject.name}") if subject.kind == OutageKind.SERVICE else None,

@@ -19,6 +19,7 @@ from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, key_of,
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.state import PENDING, workload_of
 from gxsim.kube.state.selection import selected
+from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.util.units import counted, human_duration
@@ -69,7 +70,20 @@ def _finding(
         why=why,
         workloads=(key,),
         effect=Verdict.DEGRADED,
+        fix=_unready_fix(name_of(key), why) if rule == "not-ready" else "",
     )
+
+
+def _unready_fix(name: str, why: Reason | str) -> str:
+    """Say what to change in the manifests. There are no events or logs yet, as the change is not applied."""
+    error = why.fit_error if isinstance(why, Reason) else None
+    if error is None:
+        return f"Correct the pod template of {name}, or provide what its pods need"
+    if Constraint.RESOURCE in error.constraints:
+        return f"Lower the requests or replicas of {name}, or add a node"
+    if not error.constraints.isdisjoint(NODE_AFFINITY_CONSTRAINTS):
+        return f"Correct the nodeSelector or node affinity of {name}, or add a matching node"
+    return f"Relax the scheduling constraints of {name}, or add a node that meets them"
 
 
 def _stuck_anyway(change: Change) -> Iterator[Finding]:
