@@ -51,6 +51,7 @@ from gxsim.analysis.placement.resource_measures import (
 )
 from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
 from gxsim.analysis.placement.webhook_losses import WebhookLosses
+from gxsim.analysis.size.feasibility import is_pinned_to_nodes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.admission.admission import Admission, Refused
 from gxsim.kube.scheduler import Profile
@@ -186,6 +187,8 @@ class Headroom(Answer):
     # by node: why it rejects the next copy
     violations: Mapping[str, tuple[Violation, ...]] = field(default_factory=dict)
     candidate_nodes: frozenset[str] = frozenset()  # not excluded by a taint, a cordon or node affinity
+    # by measure: the most Pending pods after one node failure that another node could take
+    movable_pending: Mapping[str, int] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -199,6 +202,7 @@ class _Situation:
     rooms: Sequence[Room]
     lost: Nodes = ()
     pending: int = 0
+    pinned: int = 0  # of those, the pods that only the failed nodes can run
     let_in: Room | None = None
 
 
@@ -215,6 +219,7 @@ class _Worst:
     )
     lost: tuple[int, ...] = ()
     pending: int = 0
+    movable_pending: int = 0
     asked: int = 0
     most: int = 0
     is_unknown: bool = False
@@ -223,6 +228,7 @@ class _Worst:
         """Record the *capacity* of one more *situation*, and keep it if it is the lowest so far."""
         self.asked += 1
         self.pending = max(self.pending, situation.pending)
+        self.movable_pending = max(self.movable_pending, situation.pending - situation.pinned)
         self.most = max(self.most, capacity.fits)
         if self.room.fits < 0 or capacity.fits < self.room.fits:
             self.room, self.lost = capacity, situation.lost
@@ -429,6 +435,7 @@ def headroom_of(
         requested=_requested_share(state, model, candidates),
         violations={state.nodes[node].name: reasons for node, reasons in violations.items()},
         candidate_nodes=frozenset(state.nodes[node].name for node in candidates),
+        movable_pending={measure: entry.movable_pending for (measure, name), entry in worst.items() if name == "n-1"},
     )
 
 
@@ -533,11 +540,13 @@ def _after_each_loss(
 
     def evaluate(failed_nodes: Nodes) -> _Situation:
         rescheduled = simulate_rescheduling(state, failed_nodes, search.profile)
+        unplaced = (decision.pod for decision in rescheduled.pending)
         return _Situation(
             name=names[failed_nodes],
             rooms=capacities.after(rescheduled),
             lost=failed_nodes,
             pending=len(rescheduled.pending),
+            pinned=sum(is_pinned_to_nodes(rescheduled.state, pod, failed_nodes) for pod in unplaced),
         )
 
     yield from for_each_loss(evaluate, list(names))

@@ -43,8 +43,9 @@ class Fits(NamedTuple):
 
     now: Capacity
     n_minus_1: Capacity | None
-    pending: int  # displaced pods that no other node fits
+    pending: int  # displaced pods that no other node fits, unless they are pinned to the failed node
     fatal_failure: Mapping[str, Any] | None  # the N-1 row, if a node failure stops scheduling or admission
+    pending_with_pinned: int = 0
 
 
 def headroom_answer(result: Headroom, namespace: str = "", *, by_domain: bool = False, buys: bool = False) -> Answer:
@@ -95,7 +96,8 @@ def _fits(result: Headroom, measure: str) -> Fits | None:
     if (row := rows.get("n-1")) is None:
         return Fits(now, None, 0, None)
     is_fatal = row["losses_of_control_plane"] or row["losses_of_webhooks"]
-    return Fits(now, capacity_of(row), row["pending"], row if is_fatal else None)
+    movable = result.movable_pending.get(measure, row["pending"])
+    return Fits(now, capacity_of(row), movable, row if is_fatal else None, row["pending"])
 
 
 def _has_spare_capacity(fits: Fits) -> bool:
@@ -163,6 +165,9 @@ def _facts(result: Headroom, fits: Fits, namespace: str) -> Iterator[str]:
         yield f"{_count_phrase(result, fits.now)}; {fits.n_minus_1} with one node down."
     if fits.pending and (_is_full(result, fits) or not fits.now.count):
         yield f"The worst node failure leaves {counted(fits.pending, 'pod')} Pending."
+    if fits.pending_with_pinned > fits.pending:
+        pods = counted(fits.pending_with_pinned, "pod")
+        yield f"Including pinned pods, which a new node cannot take, a node failure leaves {pods} Pending."
     if failure := fits.fatal_failure:
         cause = "the control plane" if failure["losses_of_control_plane"] else "an admission webhook"
         others = f" With another node down, {_fit_phrase(fits.n_minus_1)}." if fits.n_minus_1 else ""

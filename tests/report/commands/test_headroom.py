@@ -74,3 +74,11 @@ def test_advice_on_requests_names_the_resource(tmp_path):
     usage.write_text("namespace,workload,cpu,memory\nshop,cart,50m,1500Mi\n")
     fixes = render(gxsim.headroom([TESTS.parent / "docs/example/shop.yaml", usage], usage=True)).fixes
     assert [fix.text.partition(" requests")[0] for fix in fixes] == ["Raise the memory", "Lower the CPU"]
+
+
+def test_no_node_is_advised_for_pinned_pods(tmp_path):
+    pinned = builders.deployment("mon", 1, pod_spec={"nodeSelector": {builders.HOSTNAME: "node-0"}})
+    result = gxsim.headroom(cluster(tmp_path, 2, pinned))
+    answer = render(result)
+    assert (result.movable_pending["requests"], answer.verdict, answer.fixes) == (0, Verdict.OK, [])
+    assert "1 pod Pending" in answer.facts[0]
