@@ -27,6 +27,7 @@ from gxsim.kube.state.pod_addresses import pod_addresses
 from gxsim.kube.state.selection import NO_ENDPOINTS, pods_on_unknown_nodes, selected, with_unknown_pods
 from gxsim.loader.apply.storage_classes import note_on_class
 from gxsim.loader.case import Case, only_namespaces
+from gxsim.loader.files.documents import value_at
 from gxsim.loader.files.fields import unknown_name
 from gxsim.loader.files.file_names import note_in_documents
 from gxsim.loader.objects.hpa import KIND
@@ -167,6 +168,8 @@ class Beginning:
         Set if the reported times come from a single run.
     has_jobs
         Whether the input has CronJobs or unfinished Jobs.
+    keeps_simulated_nodes
+        Whether the ``running`` pods come from no snapshot, but from gxsim's placement before a change.
     """
 
     running: int
@@ -193,6 +196,7 @@ class Beginning:
     separate_databases: tuple[SeparateDatabases, ...] = ()
     one_run: OneRun | None = None
     has_jobs: bool = False
+    keeps_simulated_nodes: bool = False
     namespaces: frozenset[str] = frozenset()
     without_nodes: int = 0  # number of pods in an input without Nodes, for commands that need none
 
@@ -295,6 +299,7 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
         placed=int(np.count_nonzero(bound)) - running - from_placement,
         in_input=bool(case.cluster.pods),
         rolled_out=any(pod.placed for pod in case.cluster.pods),
+        keeps_simulated_nodes=bool(case.cluster.pods and case.objects) and not _specifies_nodes(case),
         is_snapshot=case.cluster.taken_unix_s is not None,
         pending=pending_pods(state, case.profile),
         refused=refused_pods(state),
@@ -311,6 +316,13 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
         namespaces=frozenset(state.cluster.namespaces),
         has_jobs=any(workload.kind in TO_AN_END and not workload.finished for workload in state.cluster.workloads),
     )
+
+
+def _specifies_nodes(case: Case) -> bool:
+    """Return True if the input files say where any pod runs."""
+    pods = (document for document in case.objects if document.kind == "Pod")
+    has_placement = any(document.kind == "Placement" for document in case.own_documents)
+    return has_placement or any(value_at(pod.value, ("spec", "nodeName")) for pod in pods)
 
 
 def _written_placement(case: Case) -> Iterator[Note]:

@@ -18,8 +18,10 @@ from gxsim.analysis.core.result import Answer, by_name
 from gxsim.analysis.core.runner import Start
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.headroom.quality import quorum_tolerance
+from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.outage.damage import (
     ONE_NODE,
+    ZONES,
     AnyOutage,
     Damage,
     Method,
@@ -170,6 +172,25 @@ class Survival(Answer):
     owner_label: str = ""
     owners: Mapping[tuple[str, str], Joined] = field(default_factory=dict, repr=False)
     scoring: Scoring | None = field(default=None, repr=False, compare=False)  # None if the score is turned off
+    start: Start | None = field(default=None, repr=False, compare=False)
+    duration_s: float | None = None
+    has_advice: bool = False  # whether ``explain`` searches for fixes
+    _explained: dict[Failure, LossAnswer] = field(default_factory=dict, repr=False, compare=False)
+
+    def explain(self, damage: Damage) -> LossAnswer:
+        """Simulate the failure of *damage* as ``lose`` does, which also finds why pods stay down and what helps."""
+        from gxsim.analysis.lose.lose import lose  # start-up time: data formats do not need it
+
+        if damage.failure not in self._explained:
+            assert self.start is not None
+            targets = (
+                [f"zone/{damage.failure.name}"] if damage.kind == ZONES else [f"node/{name}" for name in damage.nodes]
+            )
+            advise = None if self.has_advice else False
+            result = lose(self.start, targets, duration_s=self.duration_s, namespace=self.namespace, advise=advise)
+            assert isinstance(result, LossAnswer)
+            self._explained[damage.failure] = result
+        return self._explained[damage.failure]
 
     @property
     def score(self) -> Score:
@@ -337,6 +358,9 @@ def survive(
         warnings=warnings,
         region_label=label,
         scoring=None if score is False else scoring,
+        start=start,
+        duration_s=failure_s,
+        has_advice=False not in (score, advise),
     )
 
     planned = [failure for failures in selected.values() for failure in failures]

@@ -151,7 +151,9 @@ def _show_cluster(
 
     if view.output == Format.markdown:
         command = in_documents(command, case)
-    show_answer(survive_answer(result, options=options, command=command, with_fixes=not view.quiet), view)
+    show_answer(
+        survive_answer(result, options=options, command=command, with_fixes=not (view.quiet or view.is_data)), view
+    )
     if view.is_data or view.quiet:  # otherwise the report has them
         for warning in result.warnings:
             echo(f"warning: {warning}", err=True)

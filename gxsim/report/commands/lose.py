@@ -61,7 +61,7 @@ def lose_answer(
         headline=headline,
         table=impact_grid(impacts),
         facts=[*facts[:shown], *no_fix],
-        fixes=[*advice_fixes(advice, command), *_bare_pod_fixes(result), *_pod_fixes(result)],
+        fixes=loss_fixes(result, command) if with_fixes else [],
         next_command=_next_command(result, arguments, is_written=is_written) if with_fixes else (),
         caveats=[*_caveats(result), *facts[shown:]],
         details=lambda: [impact_details(impacts), *_detail_grids(result), *advice_grids(advice)],
@@ -73,6 +73,11 @@ def lose_answer(
         about=ABOUT_LOSSES,
         is_of_namespace=True,
     )
+
+
+def loss_fixes(result: LossAnswer, command: Sequence[str] = ()) -> list[Fix]:
+    """Return the simulated fixes, then the standard remedies for pods that are not replaced."""
+    return [*advice_fixes(result.advice, command), *_bare_pod_fixes(result), *_pod_fixes(result)]
 
 
 def immediate_impact_answer(impact: ImmediateImpact) -> Answer:

@@ -1,18 +1,23 @@
 """The report of ``gxsim survive`` for one cluster."""
 
+import math
 from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Any
 
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, TWO_NODES, ZONES, Method
+from gxsim.analysis.remediation.advice_tables import ADVICE
 from gxsim.analysis.survive.score_gains import ScoreGains
 from gxsim.analysis.survive.survive import Survival
 from gxsim.model.base.notes import ABOUT_OUTAGES, ABOUT_SERVERS
-from gxsim.report.common.advice import as_sentence
+from gxsim.report.commands.lose import loss_fixes
+from gxsim.report.common.advice import as_sentence, no_fix_facts
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import groups_note
-from gxsim.report.common.view import Answer
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.failures.lose import Severity, find_impacts
 from gxsim.report.failures.score import score_fixes, score_grids, score_notes, search_notes
 from gxsim.report.failures.survive import (
     already_down,
@@ -23,8 +28,9 @@ from gxsim.report.failures.survive import (
     harmful_pairs,
     lost_foundations,
     main_grid,
+    most_urgent_first,
 )
-from gxsim.report.text.formatting import counted, listed, plural
+from gxsim.report.text.formatting import approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP, PATH
 
@@ -47,14 +53,21 @@ def survive_answer(
     further runs, which *with_fixes* can turn off.
     """
     gains, facts = result.gains if with_fixes else ScoreGains(), list(_facts(result))
+    worst = next(iter(most_urgent_first(result.unsafe())), None) if with_fixes and result.has_advice else None
+    loss = result.explain(worst) if worst else None
+    fixes = _fixes(loss, gains, command)
+    if loss:
+        facts = [*_worst_facts(loss), *facts]
+        if len(facts) > MAX_FACTS:  # the overflow would displace a caveat
+            facts = [fact for fact in facts if fact not in _resilience(result)]
     return Answer(
         verdict=shown_verdict(result),
         headline=survive_headline(result),
         table=main_grid(result),
         facts=facts[:MAX_FACTS],
-        fixes=list(score_fixes(gains, command)),
+        fixes=fixes,
         next_command=_next_command(result, options),
-        caveats=[*_caveats(result), *facts[MAX_FACTS:], *([] if result.is_safe else search_notes(gains))],
+        caveats=[*_caveats(result), *facts[MAX_FACTS:], *([] if result.is_safe or fixes else search_notes(gains))],
         details=lambda: [*detail_grids(result), *score_grids(result.score, gains), _notes_grid(result)],
         document=lambda: _document(result),
         main_table=result.matrix.name,
@@ -63,6 +76,26 @@ def survive_answer(
         reports_baseline=bool(len(result.failing_before)),
         of_all_namespaces="the control plane and node loads",
     )
+
+
+def _fixes(worst: LossAnswer | None, gains: ScoreGains, command: Sequence[str]) -> list[Fix]:
+    """Lead with what ``lose`` advises for the *worst* failure. Fixes that raise the score follow."""
+    if worst is None:
+        return list(score_fixes(gains, command))
+    options = [word for word in command[2:] if word != "--score"]
+    lose = [command[0], "lose", *(target.name for target in worst.targets), *options] if command else []
+    covered = {advice["workload"] for advice in worst.advice[ADVICE.name].rows() if advice["change"]}
+    return [*loss_fixes(worst, lose), *score_fixes(gains, command, covered)]
+
+
+def _worst_facts(worst: LossAnswer) -> Iterator[str]:
+    """Say what users notice of the *worst* failure, and that it has no fix if so."""
+    requests = (impact for impact in find_impacts(worst) if impact.severity is Severity.USERS and not impact.vertices)
+    for impact in islice(requests, 1):
+        downtime = approximate_range(impact.downtimes_s)
+        lasts = downtime if math.inf in impact.downtimes_s else f"for {downtime}"
+        yield f"Without {worst.targets[0].name}, {impact.name} fail {lasts}."
+    yield from no_fix_facts(worst.advice)
 
 
 def shown_verdict(result: Survival) -> Verdict:

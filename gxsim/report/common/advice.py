@@ -14,13 +14,14 @@ from gxsim.analysis.remediation import fixes
 from gxsim.analysis.remediation.advice_tables import ADVICE
 from gxsim.analysis.remediation.describe import Change
 from gxsim.analysis.remediation.fixes import TOLERATION_S, Code, FixKind
-from gxsim.analysis.remediation.recovery_actions import FORCE, RECOVERY_ACTIONS, RESTORE, RISKS, TAINT
+from gxsim.analysis.remediation.recovery_actions import FORCE, RECOVERY_ACTIONS, RESTORE, RISKS, TAINT, Risks
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
 from gxsim.report.common.view import Fix
 from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted, listed
 
 Row = Mapping[str, Any]
@@ -104,8 +105,10 @@ def no_fix_facts(tables: Mapping[str, Table]) -> list[str]:
     unfixed = [advice for advice in tables[ADVICE.name].rows() if advice["caveat"] != Code.BARE_POD.value]
     if not unfixed:
         return []
-    is_forced = FORCE in tables[RECOVERY_ACTIONS.name].columns["action"]
-    ruled_out = "; force-deleting pods does not help" if is_forced else ""
+    forced = [action for action in tables[RECOVERY_ACTIONS.name].typed_rows() if action["action"] == FORCE]
+    ruled_out = "; force-deleting pods does not help" if forced else ""
+    if forced and all(map(_why_useless, forced)):
+        ruled_out = "; force-deleted pods would stay Pending"
     return [_fit(lambda names: f"No fix found for {names}{ruled_out} (-v).", _shortest_names(unfixed))]
 
 
@@ -114,7 +117,7 @@ def advice_grids(tables: Mapping[str, Table]) -> list[Grid]:
     if ADVICE.name not in tables:
         return []
     unfixed = _group((advice for advice in tables[ADVICE.name].rows() if not advice["change"]), _why_no_fix)
-    actions = _group(tables[RECOVERY_ACTIONS.name].rows(), _recovery_cells)
+    actions = _group(tables[RECOVERY_ACTIONS.name].typed_rows(), _recovery_cells)
     return [
         Grid(
             name=ADVICE.name,
@@ -126,7 +129,11 @@ def advice_grids(tables: Mapping[str, Table]) -> list[Grid]:
             name=RECOVERY_ACTIONS.name,
             title="Recovery actions",
             legend="Downtime counts from when the node is marked NotReady.",
-            columns=(Heading("Down"), *(Heading(title, stays=True) for title in ("Action", "Without", "With"))),
+            columns=(
+                Heading("Down"),
+                *(Heading(title, stays=True) for title in ("Action", "Without", "With")),
+                Heading("Obstacle", stays=any(_why_useless(group[0]) for group in actions)),
+            ),
             rows=tuple(row(", ".join(map(_subject, group)), *_recovery_cells(group[0])) for group in actions),
         ),
     ]
@@ -282,7 +289,12 @@ def _recovery_downtimes_s(action: Row) -> tuple[float, float]:
 
 
 def _recovery_cells(action: Row) -> tuple[str, ...]:
-    return action["action"], *map(approximate_duration, _recovery_downtimes_s(action))
+    return action["action"], *map(approximate_duration, _recovery_downtimes_s(action)), _why_useless(action)
+
+
+def _why_useless(action: Row) -> str:
+    risks = action["risk"]
+    return brief_text(risks.misfit) if isinstance(risks, Risks) and risks.misfit else ""
 
 
 def _subject(advice: Row) -> str:

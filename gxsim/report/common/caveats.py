@@ -135,7 +135,8 @@ def _baseline_problems(beginning: Beginning) -> Iterator[str]:
 
 
 def _uncertainties(beginning: Beginning, about: Collection[str]) -> Iterator[str]:
-    if ABOUT_START_UPS in about and beginning.placed and not (beginning.running or beginning.given):
+    is_simulated = beginning.placed and not (beginning.running or beginning.given)
+    if ABOUT_START_UPS in about and (is_simulated or beginning.keeps_simulated_nodes):
         yield "Pod placement is simulated and may differ in a real cluster."
     unknown, workloads = beginning.unknown_needs
     if unknown:

@@ -1,7 +1,7 @@
 """The score of ``gxsim survive``: its tables, its badge, and the fixes that raise it."""
 
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.analysis.outage.ingress_paths import closed_text
@@ -40,9 +40,12 @@ def search_notes(gains: ScoreGains) -> list[str]:
     return ["No known fix raises the score."] if gains.tried is not None and not len(gains.table) else []
 
 
-def score_fixes(gains: ScoreGains, command: Sequence[str]) -> Iterator[Fix]:
-    """Yield the fixes that raise the score most. With the words of *command*, each shows how to simulate it."""
-    for gain in gains.table.typed_rows():
+def score_fixes(gains: ScoreGains, command: Sequence[str], covered: Collection[str] = ()) -> Iterator[Fix]:
+    """Yield the fixes that raise the score most, except for the workloads *covered*.
+
+    With the words of *command*, each shows how to simulate it.
+    """
+    for gain in (gain for gain in gains.table.typed_rows() if gain["workload"] not in covered):
         step = instruction(gain["change"], name_in(gain["workload"]))
         commands = [f"{shlex.join(command)} {gain['options']}"] if command else []
         yield Fix(" ".join(map(as_sentence, [step, *gain["caveat"].items])), commands)

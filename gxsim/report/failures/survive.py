@@ -20,15 +20,17 @@ from gxsim.analysis.outage.damage import (
 )
 from gxsim.analysis.survive.survive import REGION, SELECTS_NO_POD, ZONE_LABELS, Survival
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, usage_note
+from gxsim.report.failures.lose import Impact, outage_causes
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, row, telling
 from gxsim.report.text.short_names import fit_names
-from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, GROUP, PATH, SERVICE
+from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, GROUP, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.states import FAILS, STATES
 from gxsim.simulation.reasons.causes import text_of_cause
 
 LOADS = ("requests", "limits", "usage")
 FOUNDATIONS = (CONTROL_PLANE.kind, PATH, GROUP, DNS.kind)  # most urgent first, as in the table of lose
+MAX_EXPLAINED = 12  # the worst failures, which are simulated again for their causes
 MAX_ELECTION_S = 60.0
 TABLE_WIDTH = 82  # what the column "Stay down" and the gaps leave of 100
 MIN_IMPACT_WIDTH = 24
@@ -195,16 +197,24 @@ def _already_down_grid(result: Survival) -> Grid:
     return Grid(name="failing_before", title="Already down", columns=columns, rows=tuple(rows))
 
 
+def explain_outages(result: Survival, damage: Damage) -> dict[Vertex, Impact]:
+    """Return what ``lose`` says about each outage of *damage*. That takes another run."""
+    return outage_causes(result.explain(damage)) if damage.outages and damage.method == Method.SIMULATED else {}
+
+
 def _causes_grid(result: Survival) -> Grid:
     """Tabulate why each single node failure takes down what it does."""
     rows = []
-    for damage in harmful_failures(result, ONE_NODE):
+    for number, damage in enumerate(harmful_failures(result, ONE_NODE)):
+        impacts = explain_outages(result, damage) if number < MAX_EXPLAINED else {}
+        details = {(vertex.kind, vertex.key): impact.detail for vertex, impact in impacts.items()}
         for failing in damage.causes:
+            why = details.get((failing["kind"], failing["object"])) or failing["why"]
             downtime_s = math.inf if failing["to_s"] is None else failing["failing_s"]
             downtime = approximate_duration(downtime_s) if failing["state"] == STATES[FAILS] else "at risk"
             kind = f"{failing['kind'].lower()} " if failing["kind"] in (PATH, CHANNEL) else ""
             owner = str(result.owners.get((failing["kind"], failing["object"]), ""))
-            rows.append(row(damage.lost, f"{kind}{failing['object']}", downtime, failing["why"], owner))
+            rows.append(row(damage.lost, f"{kind}{failing['object']}", downtime, why, owner))
     columns = (Heading("Node"), *(Heading(title, stays=True) for title in ("Affected", "Downtime", "Cause", "Owner")))
     return Grid(name="failing_by_loss", title="Causes", columns=columns, rows=tuple(rows))
 

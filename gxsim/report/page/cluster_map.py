@@ -14,7 +14,8 @@ from gxsim.loader.scenario.targets import LABELS
 from gxsim.report.charts.short_labels import short_labels
 from gxsim.report.common import document
 from gxsim.report.common.footer import footer_document
-from gxsim.report.failures.survive import lost_foundations, most_urgent_first
+from gxsim.report.failures.lose import Impact
+from gxsim.report.failures.survive import MAX_EXPLAINED, explain_outages, lost_foundations, most_urgent_first
 from gxsim.report.files.answer_page import page_context
 from gxsim.report.page.files import DOCUMENT, PAGE, table_files
 from gxsim.report.render import render
@@ -115,7 +116,9 @@ def map_zones(survival: Survival) -> list[Zone]:
     kind, zone_of = _find_zones(survival)
     members = defaultdict[str, list[MapItem]](list)
     for rank, (name, label) in enumerate(zip(ranked, _node_labels(ranked), strict=True)):
-        members[zone_of.get(name, "")].append(_map_item(f"node-{rank}", name, label, singles.get(name)))
+        damage = singles.get(name)
+        impacts = explain_outages(survival, damage) if damage and rank < MAX_EXPLAINED else {}
+        members[zone_of.get(name, "")].append(_map_item(f"node-{rank}", name, label, damage, impacts))
 
     whole = {damage.failure.name: damage for damage in survival.damages if damage.kind == kind}
     zones = []
@@ -123,7 +126,10 @@ def map_zones(survival: Survival) -> list[Zone]:
         title = f"{kind.capitalize()} {name}"
         if not name:
             title = f"No {kind}" if len(members) > 1 else "Nodes"
-        failure = _map_item(f"zone-{number}", f"{kind} {name}", f"Whole {kind}", whole[name]) if name in whole else None
+        failure = None
+        if name in whole:
+            impacts = explain_outages(survival, whole[name]) if number < MAX_EXPLAINED else {}
+            failure = _map_item(f"zone-{number}", f"{kind} {name}", f"Whole {kind}", whole[name], impacts)
         zones.append(Zone(title, members[name], failure))
     return zones
 
@@ -133,8 +139,8 @@ def _find_zones(survival: Survival) -> tuple[str, dict[str, str]]:
     zone_of = {
         node: damage.failure.name for damage in survival.damages if damage.kind == ZONES for node in damage.nodes
     }
-    if not zone_of and survival.scoring:
-        nodes = survival.scoring.start.state.nodes
+    if not zone_of and survival.start:
+        nodes = survival.start.state.nodes
         zone_of = {node.name: node.labels[key] for node in nodes for key in LABELS["Zone"] if key in node.labels}
     if zone_of:
         return ZONES, zone_of
@@ -155,7 +161,7 @@ def _node_labels(names: Sequence[str]) -> list[str]:
     return [end if len(end) <= SMALL_LABEL_LENGTH else f"…{end[1 - SMALL_LABEL_LENGTH :]}" for end in ends]
 
 
-def _map_item(item_id: str, name: str, label: str, damage: Damage | None) -> MapItem:
+def _map_item(item_id: str, name: str, label: str, damage: Damage | None, impacts: Mapping[Vertex, Impact]) -> MapItem:
     if damage is None:
         facts = ["Single node failures were not simulated."]
         return MapItem(id=item_id, name=name, label=label, level=Level.UNKNOWN, summary="not simulated", facts=facts)
@@ -170,7 +176,7 @@ def _map_item(item_id: str, name: str, label: str, damage: Damage | None) -> Map
         summary=_summarise(damage),
         badge=badges.get(level, str(len(damage.services) or "!")),
         facts=list(_facts(damage)),
-        table=_outage_grid(name, damage) if damage.outages or damage.may_fail else None,
+        table=_outage_grid(name, damage, impacts) if damage.outages or damage.may_fail else None,
         command="" if level is Level.SAFE else shlex.join(["gxsim", "lose", target]),
     )
 
@@ -222,13 +228,14 @@ def _facts(damage: Damage) -> Iterator[str]:
         yield "This failure was checked on the dependency graph, but not simulated."
 
 
-def _outage_grid(name: str, damage: Damage) -> Grid:
+def _outage_grid(name: str, damage: Damage, impacts: Mapping[Vertex, Impact]) -> Grid:
     """Tabulate what goes down and why, permanent outages first."""
     causes = {(cause["kind"], cause["object"]): cause for cause in damage.causes}
     rows = []
     for outage in sorted(damage.outages, key=lambda outage: not outage.is_permanent):
         cause = _cause(damage, outage.vertex, causes.get((outage.vertex.kind, outage.name)))
-        rows.append(row(_title(outage.vertex), _downtime(outage), cause))
+        impact = impacts.get(outage.vertex)
+        rows.append(row(_title(outage.vertex), _downtime(outage), impact.cause if impact else cause))
     for service in damage.may_fail:
         why = causes[SERVICE, service]["why"] if (SERVICE, service) in causes else "uncertain dependency"
         rows.append(row(service, Cell("at risk", "warn"), why))

@@ -281,7 +281,7 @@ def test_a_service_of_one_pod_among_several_needs_a_failover(lose):
         "spec: {selector: {app: db}, ports", "spec: {selector: {app: db, role: main}, ports"
     )
     cluster = cluster.replace("p-db-0\n  labels: {app: db}", "p-db-0\n  labels: {app: db, role: main}")
-    assert "failover (1 of 2" in rows(lose(NODES + cluster, "node-1", "-o", "rows"))[0]["caveat"]
+    assert "set up failover" in rows(lose(NODES + cluster, "node-1", "-o", "rows"))[0]["caveat"]
 
 
 @pytest.mark.slow

@@ -1,6 +1,7 @@
 """The report of ``gxsim lose``: verdict, ranked table, facts and fixes."""
 
 import html
+import re
 import shlex
 
 import pytest
@@ -17,6 +18,7 @@ from tests.support.cases.admission import members
 from tests.support.cases.remediation import store
 from tests.support.cases.shop import NODES, SHOP, deployment, node
 from tests.support.outages import DUMPS, real_cluster
+from tests.support.paths import ROOT
 
 
 @pytest.fixture
@@ -150,3 +152,18 @@ def test_the_page_has_the_verdict_of_the_terminal(write, tmp_path):
     page = html.unescape((tmp_path / "out" / "report.html").read_text().replace("<wbr>", ""))
     assert render(result).headline in page
     assert "so far" not in page
+
+
+@pytest.mark.parametrize("change", [["--scale", "cart=2"], ["--add-node", "like=worker-1"]])
+def test_a_change_keeps_the_fix_and_the_caveat_on_placement(change):
+    arguments = ["lose", "worker-2", "-f", str(ROOT / "docs" / "example"), *change, "-v"]
+    output = CliRunner().invoke(app, arguments, catch_exceptions=False).stdout
+    assert "Fix: Add a standby for postgres" in output
+    assert "Pod placement is simulated" in output
+
+
+def test_a_useless_forced_deletion_names_its_obstacle(write):
+    full = re.sub(r'pods: "?\d+"?', 'pods: "0"', node(0, "a"))
+    result = gxsim.lose(write(full + node(1, "a") + store([1])), "node-1")
+    actions = next(grid for grid in render(result).details() if grid.name == "recovery_actions")
+    assert {"pod" in row["Obstacle"] for row in grid_rows(actions)} == {True}

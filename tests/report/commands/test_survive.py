@@ -10,7 +10,7 @@ from gxsim.report.render import render
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.builders import write_text
 from tests.support.cases.remediation import ZONE, node, pinned_app, store, written
-from tests.support.cases.shop import NODES
+from tests.support.cases.shop import NODES, deployment
 from tests.support.outages import DUMPS, real_cluster
 
 FRAGILE = [*pinned_app("db", on="a"), *pinned_app("mail"), *pinned_app("web", replicas=3)]
@@ -95,3 +95,10 @@ def test_pairs_are_counted_as_additional_and_services_as_in_lose(tmp_path):
     facts = " ".join(render(gxsim.survive(path, score=False)).facts)
     assert "additional outages" in facts
     assert "1 of 2 Services" in facts
+
+
+def test_the_first_fix_is_that_of_lose_for_the_worst_node(tmp_path):
+    path = write_text(tmp_path / "cluster.yaml", NODES + store([1], volumes="local") + deployment("cart", [2]))
+    fixes = [fix.text for fix in render(gxsim.survive(path, sizes=1)).fixes]
+    assert fixes[0] == render(gxsim.lose(path, "node-1")).fixes[0].text
+    assert [sum(name in text for text in fixes) for name in ("db", "cart")] == [1, 1]

@@ -101,3 +101,13 @@ def test_a_hundred_nodes_fit_the_first_screen_with_distinct_labels(tmp_path):
     seen = in_chromium(cluster_map_files(survival)["report.html"], EXPLORE, tmp_path, "--window-size=1366,768")
     assert (len(seen["panels"]), seen["overflow"]) == (103, 0)
     assert seen["bottom"] <= 768
+
+
+def test_the_causes_are_those_of_lose(survival):
+    causes = [grid_rows(zone.nodes[0].table)[0]["Cause"] for zone in map_zones(survival)[:2]]
+    assert ("node selector" in causes[0], causes[1]) == (True, "single replica")
+
+
+def test_zones_are_drawn_although_their_failure_is_not_simulated(tmp_path):
+    survival = survive(tmp_path, node("a1", zone="a"), node("b1", zone="b"), *app("web", 1), zones=False)
+    assert [(zone.title, zone.failure) for zone in map_zones(survival)] == [("Zone a", None), ("Zone b", None)]
