@@ -12,7 +12,7 @@ from gxsim.kube.controllers.common.sync_offsets import Phases, draw_phases
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.scheduler.queue import Framework
 from gxsim.kube.state import ClusterState, Owner
-from gxsim.kube.state.invariants import Checker
+from gxsim.kube.state.cluster_state import Checker
 from gxsim.kube.state.records import TOLERANCE_S, NodeLog
 from gxsim.kube.state.timeline import LevelKey, Timeline
 from gxsim.model.k8s.cluster import Workload

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-from gxsim.kube.controllers.admission.observed_denials import refused_template
+from gxsim.kube.controllers.admission.observed_mutations import refused_template
 from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.state import (

@@ -11,10 +11,9 @@ import numpy as np
 from gxsim.model.prometheus.labels import NAME, Labels
 from gxsim.monitoring.promql.engine import Engine
 from gxsim.monitoring.promql.notation import labels_in, series_of
-from gxsim.monitoring.promql.series import Series
+from gxsim.monitoring.promql.series import NotSupported, QueryError, Series
 from gxsim.monitoring.promql.store import Store
 from gxsim.monitoring.promql.syntax import Range, String, Subquery, parse, selectors
-from gxsim.monitoring.promql.vectors import NotSupported, QueryError
 
 EVAL = re.compile(
     r"eval(?:_(\w+))?\s+(?:instant\s+(?:at\s+(\S+))?|range\s+from\s+(\S+)\s+to\s+(\S+)\s+step\s+(\S+))\s+(.+)"

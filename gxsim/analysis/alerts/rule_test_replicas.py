@@ -10,9 +10,8 @@ from gxsim.analysis.core.runner import Start
 from gxsim.analysis.scenario.monitored import monitored_beginning, monitored_run
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import Note
-from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.labels import Labels
-from gxsim.model.prometheus.prometheus import Prometheus
+from gxsim.model.prometheus.prometheus import Prometheus, Rule
 from gxsim.monitoring.base.run import Run
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
 from gxsim.monitoring.config.rule_test_files import EVALUATION_INTERVAL_MS, Alert, RuleTest, Sample

@@ -13,8 +13,8 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import items_of, unknown_name
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.labels import NAME, labels_text
+from gxsim.model.prometheus.prometheus import Rule
 from gxsim.monitoring.config.rule_test_files import (
     Alert,
     AlertCheck,

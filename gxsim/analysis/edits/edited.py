@@ -16,10 +16,9 @@ from gxsim.loader.apply.service_lb import served_by
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.nodes.node_shape import SOURCE
 from gxsim.loader.nodes.typed_nodes import notes_on_types, notes_on_zones
-from gxsim.loader.objects.fractional_bytes import notes_on_fractional_bytes
 from gxsim.loader.objects.hpa import KIND
 from gxsim.loader.objects.node_autoscalers import unmodelled_autoscalers
-from gxsim.loader.objects.pod_fields import assumed_runtime_classes
+from gxsim.loader.objects.pod_fields import assumed_runtime_classes, notes_on_fractional_bytes
 from gxsim.loader.objects.priorities import notes_on_priorities
 from gxsim.loader.usage.metrics import is_metrics
 from gxsim.model.base.notes import ASSUMED, Note, NoteCode

@@ -116,9 +116,8 @@ def _save(
     objects: list[Any], origin: Origin, path: Path | None, *, names: Path | None, anonymise: bool, keep_values: bool
 ) -> None:
     from gxsim.analysis.snapshot.anonymise import anonymised
-    from gxsim.analysis.snapshot.names_file import read_names, write_names
     from gxsim.analysis.snapshot.redact import redact
-    from gxsim.analysis.snapshot.snapshot_file import write_file, write_stream
+    from gxsim.analysis.snapshot.snapshot_file import read_names, write_file, write_names, write_stream
     from gxsim.report.sections.snapshot import ANONYMISED, VALUES_KEPT, format_redactions, summary
 
     header = origin

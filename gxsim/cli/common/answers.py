@@ -106,7 +106,7 @@ def _warn_of_input(answer: Answer) -> None:
 
 
 def _show_data(answer: Answer, view: View, only: NamespaceFilter | None) -> None:
-    whole = answer.document() | {"answer": [answer.headline, *answer.facts]}
+    whole: dict[str, Any] = answer.document() | {"answer": [answer.headline, *answer.facts]}
     if answer.beginning is not None:
         notes = document.plain(footer_document(answer.beginning, about=answer.about))
         whole = whole | {name: value for name, value in notes.items() if name not in whole}

@@ -50,7 +50,7 @@ class Network:
     region_label: str = spec("topology.kubernetes.io/region", doc="Node label that names the region")
     same_node_delay_s: float = spec(doc="One-way delay between pods on the same node", ge=0)
     same_region_delay_s: float = spec(doc="One-way delay between nodes in the same region", ge=0)
-    fibre_speed_km_per_s: float = spec(200_000.0, doc="Speed of light in fibre", gt=0)
+    fibre_speed_km_per_s: float = spec(200_000.0, doc="Speed of light in fibre, in km/s", gt=0)
     route_factor: float = spec(1.5, doc="Ratio of cable length to great-circle distance", ge=1)
     regions: tuple[Region, ...] = spec((), doc="Locations of the regions")
     delays: str = spec(

@@ -8,9 +8,8 @@ from dataclasses import replace
 
 from gxsim.kube.apiserver.admission_context import name_of, namespace_of
 from gxsim.loader.files.documents import Document
-from gxsim.model.prometheus.alert_rules import Rule, RuleGroup
 from gxsim.model.prometheus.labels import Matcher
-from gxsim.model.prometheus.prometheus import ScrapeConfig
+from gxsim.model.prometheus.prometheus import Rule, RuleGroup, ScrapeConfig
 from gxsim.monitoring.config.parts import Part
 from gxsim.monitoring.config.relabelings import set_label
 from gxsim.monitoring.promql.series import NotSupported

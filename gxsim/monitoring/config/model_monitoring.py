@@ -6,9 +6,8 @@ from dataclasses import dataclass, replace
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
 from gxsim.model.base.notes import NO_EFFECT, Note
-from gxsim.model.prometheus.alert_rules import Rule, RuleGroup
 from gxsim.model.prometheus.alertmanager import Routing
-from gxsim.model.prometheus.prometheus import ScrapeConfig
+from gxsim.model.prometheus.prometheus import Rule, RuleGroup, ScrapeConfig
 from gxsim.model.spec.model import Model, Monitoring
 from gxsim.monitoring.config.alertmanager_configuration import routing_of
 from gxsim.monitoring.config.parts import Part

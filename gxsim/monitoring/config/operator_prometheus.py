@@ -10,8 +10,7 @@ from gxsim.kube.apiserver.admission_context import name_of, namespace_of
 from gxsim.loader.files.documents import Document, subject_of
 from gxsim.loader.files.monitoring_files import PROMETHEUS, RULES
 from gxsim.model.base.notes import NO_EFFECT, Note
-from gxsim.model.prometheus.alert_rules import RuleGroup
-from gxsim.model.prometheus.prometheus import Discovery, Prometheus, ScrapeConfig
+from gxsim.model.prometheus.prometheus import Discovery, Prometheus, RuleGroup, ScrapeConfig
 from gxsim.monitoring.config.enforced_namespaces import enforced_group
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, StoredFile
 from gxsim.monitoring.config.monitoring_programs import Program, is_scaled_to_zero

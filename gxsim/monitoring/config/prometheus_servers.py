@@ -11,8 +11,7 @@ from pathlib import Path
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.monitoring_files import PROMETHEUS, RULES, files_beside
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN
-from gxsim.model.prometheus.alert_rules import RuleGroup
-from gxsim.model.prometheus.prometheus import Prometheus, ScrapeConfig
+from gxsim.model.prometheus.prometheus import Prometheus, RuleGroup, ScrapeConfig
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, StoredFile
 from gxsim.monitoring.config.monitoring_programs import Program, configuration_file
 from gxsim.monitoring.config.parts import Part

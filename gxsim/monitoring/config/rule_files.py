@@ -11,8 +11,8 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.files.bundled_files import carried
 from gxsim.loader.files.documents import Document, read
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
-from gxsim.model.prometheus.alert_rules import Rule, RuleGroup
 from gxsim.model.prometheus.labels import NAME
+from gxsim.model.prometheus.prometheus import Rule, RuleGroup
 from gxsim.monitoring.config.parts import Part
 from gxsim.monitoring.promql.series import NotSupported, QueryError
 from gxsim.monitoring.promql.syntax import parse

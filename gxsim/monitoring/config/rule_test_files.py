@@ -15,8 +15,8 @@ from gxsim.loader.files.fields import unknown_name
 from gxsim.loader.files.files import nearest_file
 from gxsim.loader.scenario.inputs import path_of
 from gxsim.model.base.notes import NO_EFFECT, Note
-from gxsim.model.prometheus.alert_rules import RuleGroup
 from gxsim.model.prometheus.labels import Labels
+from gxsim.model.prometheus.prometheus import RuleGroup
 from gxsim.monitoring.config.parts import Part
 from gxsim.monitoring.config.rule_files import read_rule_file, read_with_unique_keys
 from gxsim.monitoring.promql.notation import labels_in, series_of

@@ -10,7 +10,6 @@ from dataclasses import replace
 
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.release import DISTRIBUTIONS, MANAGED
-from gxsim.model.prometheus.alert_rules import RuleGroup
 from gxsim.model.prometheus.prometheus import (
     API_SERVER,
     CONTROLLER_MANAGER,
@@ -22,6 +21,7 @@ from gxsim.model.prometheus.prometheus import (
     SCHEDULER,
     Discovery,
     Relabeling,
+    RuleGroup,
     ScrapeConfig,
 )
 from gxsim.monitoring.config.monitoring_programs import ALERTMANAGER_SIGNS, Program, Signs, programs_of

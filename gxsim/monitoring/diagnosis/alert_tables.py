@@ -7,7 +7,6 @@ from typing import Any
 
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.alert_verdicts import (
     ALWAYS,
     API_AWAY,
@@ -22,7 +21,7 @@ from gxsim.model.prometheus.alert_verdicts import (
     WITHOUT_NEED,
 )
 from gxsim.model.prometheus.labels import labels_text
-from gxsim.model.prometheus.prometheus import ALERTMANAGER, PROMETHEUS
+from gxsim.model.prometheus.prometheus import ALERTMANAGER, PROMETHEUS, Rule
 from gxsim.monitoring.alertmanager.notifications import Delivery
 from gxsim.monitoring.diagnosis.causes import RECOVERY_S
 from gxsim.monitoring.diagnosis.known_metrics import scraped_selectors, targets_of

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple
 
-from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.labels import NAME, Matcher
+from gxsim.model.prometheus.prometheus import Rule
 from gxsim.monitoring.diagnosis.known_metrics import targets_of
 from gxsim.monitoring.diagnosis.not_firing import waits_for_0
 from gxsim.monitoring.diagnosis.watch import Replica

@@ -7,8 +7,8 @@ from difflib import get_close_matches
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
-from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.labels import NAME
+from gxsim.model.prometheus.prometheus import Rule
 from gxsim.monitoring.base.exporter import Exporter
 from gxsim.monitoring.diagnosis.watch import Replica
 from gxsim.monitoring.exporters.registry import EXPORTERS

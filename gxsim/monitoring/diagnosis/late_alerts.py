@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 
-from gxsim.model.prometheus.alert_rules import Rule
+from gxsim.model.prometheus.prometheus import Rule
 from gxsim.monitoring.base.signals import Signal, any_of, within
 from gxsim.monitoring.diagnosis.known_metrics import scraped_selectors, targets_of
 from gxsim.monitoring.diagnosis.watch import Firing, Replica

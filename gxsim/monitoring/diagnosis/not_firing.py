@@ -13,7 +13,6 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.alert_verdicts import (
     API_AWAY,
     CAUSES,
@@ -27,6 +26,7 @@ from gxsim.model.prometheus.alert_verdicts import (
     VALUE,
 )
 from gxsim.model.prometheus.labels import NAME, Labels
+from gxsim.model.prometheus.prometheus import Rule
 from gxsim.monitoring.base.exporter import NONE
 from gxsim.monitoring.base.signals import any_of
 from gxsim.monitoring.diagnosis.known_metrics import (

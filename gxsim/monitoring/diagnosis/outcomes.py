@@ -7,9 +7,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.alert_verdicts import ERROR, FIRING, MISSES, PROMETHEUS_AWAY, VALUE
 from gxsim.model.prometheus.labels import Labels
+from gxsim.model.prometheus.prometheus import Rule
 from gxsim.model.spec.expectation import OF_ALERTS
 from gxsim.monitoring.diagnosis.causes import Fired, Guess, Replay, by_cause
 from gxsim.monitoring.diagnosis.corrections import Correction, correction_of

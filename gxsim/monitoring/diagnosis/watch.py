@@ -7,9 +7,8 @@ from functools import cached_property
 from itertools import groupby
 from typing import NamedTuple
 
-from gxsim.model.prometheus.alert_rules import Rule, RuleGroup
 from gxsim.model.prometheus.labels import Labels
-from gxsim.model.prometheus.prometheus import MonitoringSetup, Prometheus
+from gxsim.model.prometheus.prometheus import MonitoringSetup, Prometheus, Rule, RuleGroup
 from gxsim.monitoring.alertmanager.missed_routes import missed_receivers
 from gxsim.monitoring.alertmanager.notifications import Delivery, deliveries, sent_labels
 from gxsim.monitoring.base.run import Run

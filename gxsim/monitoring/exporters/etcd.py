@@ -8,8 +8,7 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from gxsim.kube.state.degradation import DISK_SLOW, OUTSIDE, change_times
-from gxsim.kube.state.links import links_at
+from gxsim.kube.state.degradation import DISK_SLOW, OUTSIDE, change_times, links_at
 from gxsim.model.prometheus.prometheus import ETCD
 from gxsim.monitoring.base.exporter import Endpoint, Exporter, Exposed
 from gxsim.monitoring.base.run import Run

@@ -11,8 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from gxsim.kube.state.degradation import change_times
-from gxsim.kube.state.links import write_delays
+from gxsim.kube.state.degradation import change_times, write_delays
 from gxsim.model.spec.ledger import Ledger
 from gxsim.monitoring.base.exporter import Endpoint, Exporter, Exposed, Metric
 from gxsim.monitoring.base.run import Run

@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.labels import NAME, Labels, labels_of
+from gxsim.model.prometheus.prometheus import Rule
 from gxsim.monitoring.promql.series import Ints
 from gxsim.monitoring.rules.results import Results, Runs, rows_of
 from gxsim.monitoring.rules.schedule import Schedule

@@ -7,7 +7,7 @@ from types import MappingProxyType
 
 import numpy as np
 
-from gxsim.model.prometheus.alert_rules import Rule, RuleGroup
+from gxsim.model.prometheus.prometheus import Rule, RuleGroup
 from gxsim.monitoring.base.run import Run
 from gxsim.monitoring.base.signals import HISTORY_S
 from gxsim.monitoring.promql.engine import Engine

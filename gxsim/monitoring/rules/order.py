@@ -4,8 +4,8 @@ import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.labels import NAME
+from gxsim.model.prometheus.prometheus import Rule
 from gxsim.monitoring.promql.syntax import Expression, Range, Selector, Subquery, children, selectors
 from gxsim.monitoring.rules.alert_states import ALERTS, ALERTS_FOR_STATE
 from gxsim.util.graph_search import reachable

@@ -15,10 +15,14 @@ import numpy as np
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.node_name import bind_to_named, rejection
-from gxsim.kube.controllers.admission.observed_denials import RefusedTemplate, RefusedTemplates, refused_template
-from gxsim.kube.controllers.admission.observed_mutations import learn_admission
+from gxsim.kube.controllers.admission.observed_mutations import (
+    RefusedTemplate,
+    RefusedTemplates,
+    learn_admission,
+    refused_template,
+)
 from gxsim.kube.controllers.admission.pod_control import NewPod, create, report_if_refused
-from gxsim.kube.controllers.common.deletion_order import DELETION_COST
+from gxsim.kube.controllers.common.deletion import DELETION_COST
 from gxsim.kube.controllers.node.taint_eviction import execute_taints, is_overdue
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.controllers.volume.ephemeral_claims import delete_ownerless_claims, lacking_claims

@@ -14,7 +14,7 @@ from gxsim.kube.datastores.catalog import Quorum, datastores_of
 from gxsim.kube.state import ClusterState
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.k8s.storage_systems import storage_system
+from gxsim.model.k8s.volume_drivers import storage_system
 from gxsim.model.spec.model import ConsensusGroup, Model
 
 

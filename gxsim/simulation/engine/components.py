@@ -36,12 +36,11 @@ from gxsim.kube.controllers.workloads.endpoint_slice import EndpointSlice
 from gxsim.kube.controllers.workloads.job import DueSyncs, Job
 from gxsim.kube.controllers.workloads.replica_set import ReplicaSet
 from gxsim.kube.controllers.workloads.stateful_set import StatefulSet
-from gxsim.kube.kubelet.applications import Applications, StartingPods
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.kubelet.kubelet import Kubelet, Plans
 from gxsim.kube.kubelet.memory import MemoryUse, NodeMemory
 from gxsim.kube.kubelet.memory_pressure import MemoryLooks, MemoryPressure
-from gxsim.kube.kubelet.pod_timing import Timings
+from gxsim.kube.kubelet.pod_timing import Applications, StartingPods, Timings
 from gxsim.kube.kubelet.pressure import MEMORY_PRESSURE
 from gxsim.kube.scheduler.queue import Framework, Scheduler
 from gxsim.kube.state import ClusterState, Event

@@ -13,8 +13,7 @@ from numpy.typing import NDArray
 
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.degradation import DELAY, LOSS, OUTSIDE
-from gxsim.kube.state.links import links_at
+from gxsim.kube.state.degradation import DELAY, LOSS, OUTSIDE, links_at
 from gxsim.util.kernels.retransmission import exchange_failure
 from gxsim.util.rng import Streams
 

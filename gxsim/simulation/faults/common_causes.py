@@ -5,8 +5,7 @@ from dataclasses import replace
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
-from gxsim.loader.scenario.failure_domains import domain_rows
-from gxsim.loader.scenario.targets import place_of
+from gxsim.loader.scenario.targets import domain_rows, place_of
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.model import FailureDomain
 from gxsim.simulation.faults.targets import nodes_of

@@ -5,8 +5,7 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from gxsim.kube.kubelet.emptied_disks import mount_without_directory
-from gxsim.kube.kubelet.empty_dirs import IN_CONTAINER, WITHOUT_OWN_DATA, data_directories, empty_dirs
-from gxsim.kube.kubelet.host_paths import host_paths
+from gxsim.kube.kubelet.empty_dirs import IN_CONTAINER, WITHOUT_OWN_DATA, data_directories, empty_dirs, host_paths
 from gxsim.kube.state import Event, kind_of
 from gxsim.kube.state.control_plane import GoneInstances
 from gxsim.kube.state.lost_disks import DIRECTORY_LOST, DISK_LOST, LostDisks, LostVolume

@@ -10,8 +10,7 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASES, ClusterState
 from gxsim.loader.files.fields import unknown_name
 from gxsim.loader.files.problems import refuse_if_left_out
-from gxsim.loader.scenario.failure_domains import check_node_labels
-from gxsim.loader.scenario.targets import names_workload
+from gxsim.loader.scenario.targets import check_node_labels, names_workload
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import Requirement
 from gxsim.model.spec.fault import Fault, FaultSelector

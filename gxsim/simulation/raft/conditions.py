@@ -6,8 +6,16 @@ from dataclasses import dataclass, fields
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.state.degradation import DELAY, DISK_SLOW, LOSS, PARTITION, Degradation, change_times
-from gxsim.kube.state.links import links_at, write_delays
+from gxsim.kube.state.degradation import (
+    DELAY,
+    DISK_SLOW,
+    LOSS,
+    PARTITION,
+    Degradation,
+    change_times,
+    links_at,
+    write_delays,
+)
 from gxsim.simulation.raft.members import Members
 from gxsim.simulation.raft.profiles import profile_of
 from gxsim.util.kernels.pairs import Pairs, among

@@ -10,8 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from gxsim.kube.kubelet.empty_dirs import has_lasting_data, working_dirs
-from gxsim.kube.kubelet.host_paths import host_paths
+from gxsim.kube.kubelet.empty_dirs import has_lasting_data, host_paths, working_dirs
 from gxsim.kube.state import PHASE_RUNNING, ClusterState, Event
 from gxsim.kube.state.control_plane import Processes
 from gxsim.kube.state.lost_disks import LostDisks, lost_volumes_of

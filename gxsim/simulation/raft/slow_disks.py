@@ -10,8 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.degradation import DISK_SLOW, OUTSIDE
-from gxsim.kube.state.links import write_delays
+from gxsim.kube.state.degradation import DISK_SLOW, OUTSIDE, write_delays
 from gxsim.model.spec.model import ConsensusGroup
 from gxsim.simulation.raft.members import nodes_of_voters, pods_of_voters
 from gxsim.simulation.raft.profiles import Profile, profile_of

@@ -21,8 +21,8 @@ TARGET_STAYS = "a stopped process stays a target with `up` 0, so that `absent(up
 REASONS = {  # of alerts that stay silent although their metrics are simulated, or that read a recorded series
     "AlertmanagerClusterCrashlooping": "the back-off of the kubelet allows too few restarts in ten minutes",
     "GrafanaRequestsFailing": "not simulated: requests of Grafana",
-    "KubeAggregatedAPIErrors": "it needs an aggregated API that fails anew between any two scrapes for ten minutes",
-    "KubeNodeEviction": "its counter appears with the first evictions by a signal, so that only later ones have a rate",
+    "KubeAggregatedAPIErrors": "it needs an aggregated API that fails again between any two scrapes for ten minutes",
+    "KubeNodeEviction": "its counter appears only with the first eviction, so only later ones produce a rate",
     "KubeAPIDown": TARGET_STAYS,
     "KubeSchedulerDown": TARGET_STAYS,
     "KubeControllerManagerDown": TARGET_STAYS,

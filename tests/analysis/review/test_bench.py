@@ -251,7 +251,7 @@ def test_a_suite_that_cannot_be_read_says_where(tmp_path: Path, spec: str, messa
 
 
 def test_every_figure_of_the_gate_is_documented() -> None:
-    page = (ROOT / "docs/placement-gate.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/reference/suites.md").read_text(encoding="utf-8")
     for figure, (better, _) in FIGURES.items():
         assert better == "neither" or f"`{figure}`" in page
 

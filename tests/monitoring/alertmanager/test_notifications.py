@@ -8,9 +8,8 @@ from gxsim.analysis.conformance import validate
 from gxsim.analysis.scenario.monitored import monitored_run
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import case_of
-from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.labels import labels_of
-from gxsim.model.prometheus.prometheus import Alertmanager, Prometheus, WorkloadName
+from gxsim.model.prometheus.prometheus import Alertmanager, Prometheus, Rule, WorkloadName
 from gxsim.monitoring.alertmanager.dispatch import Process, dispatch
 from gxsim.monitoring.alertmanager.missed_routes import missed_receivers
 from gxsim.monitoring.alertmanager.notifications import deliveries

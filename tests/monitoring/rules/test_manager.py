@@ -7,8 +7,8 @@ from hypothesis import strategies as st
 
 from benchmarks.alerts import STOCK_RULES, node_loss
 from gxsim.analysis.conformance import validate
-from gxsim.model.prometheus.alert_rules import Rule, RuleGroup
 from gxsim.model.prometheus.labels import NAME, labels_of
+from gxsim.model.prometheus.prometheus import Rule, RuleGroup
 from gxsim.monitoring.promql.engine import Engine
 from gxsim.monitoring.promql.series import Series
 from gxsim.monitoring.promql.store import Store

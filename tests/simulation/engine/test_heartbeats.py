@@ -4,8 +4,17 @@ import numpy as np
 import pytest
 
 from gxsim.kube.state import READY, UNKNOWN
-from gxsim.kube.state.degradation import DELAY, DISK_SLOW, LOSS, OUTSIDE, PARTITION, Degradation, Ends
-from gxsim.kube.state.links import links_at, write_delays
+from gxsim.kube.state.degradation import (
+    DELAY,
+    DISK_SLOW,
+    LOSS,
+    OUTSIDE,
+    PARTITION,
+    Degradation,
+    Ends,
+    links_at,
+    write_delays,
+)
 from gxsim.model.spec.fault import Fault
 from gxsim.simulation.engine.heartbeats import SHORT, renewals_before_silence
 from gxsim.util.kernels.retransmission import exchange_failure

@@ -12,7 +12,7 @@ from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PHASE_FAILED, PHASE_SUCCEEDED, ClusterState
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.objects.objects import cluster
-from gxsim.loader.scenario.fault_traces import with_traces
+from gxsim.loader.scenario.request_traces import with_traces
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.metrics import Usage
 from gxsim.model.spec.fault import Fault, FaultSelector

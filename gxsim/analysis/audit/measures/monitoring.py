@@ -10,9 +10,8 @@ from gxsim.analysis.audit.measure import Measure, Measured, not_measured
 from gxsim.analysis.audit.quantities import DURATION, NAMES, NUMBER, SHARE, TEXT, TRUTH, Kind
 from gxsim.analysis.audit.subject import Subject
 from gxsim.loader.files.fields import unknown_name
-from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.alertmanager import Route, Routing
-from gxsim.model.prometheus.prometheus import MonitoringSetup
+from gxsim.model.prometheus.prometheus import MonitoringSetup, Rule
 from gxsim.monitoring.config.monitoring_programs import PROMETHEUS_SIGNS, programs_of
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
 from gxsim.monitoring.diagnosis.watch import alerting_rules

@@ -8,8 +8,8 @@ import numpy as np
 from msgspec import Struct
 
 from gxsim.analysis.conformance.base.record import Check, Count, Family, Form, NotNegative, at, has
-from gxsim.model.prometheus.alert_rules import Rule, RuleGroup
 from gxsim.model.prometheus.labels import NAME, Labels, labels_of, labels_text
+from gxsim.model.prometheus.prometheus import Rule, RuleGroup
 from gxsim.monitoring.promql.series import Ints, QueryError, Series
 from gxsim.monitoring.promql.store import Store
 
