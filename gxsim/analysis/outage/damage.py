@@ -16,10 +16,10 @@ from gxsim.analysis.outage.roles import back_earlier
 from gxsim.model.k8s.cluster import WITH_REPLICAS
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.endpoints import since
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE, Graph, Vertex, service_vertex
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP, PATH, SERVICE, Graph, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import CALLED_KINDS, Outage, OutageKind, judged_groups
-from gxsim.simulation.dependencies.states import FAILS, failing_by_policies, failing_without
+from gxsim.simulation.dependencies.states import FAILS, STATES, failing_by_policies, failing_without
 from gxsim.simulation.reasons.causes import CauseCounts
 from gxsim.simulation.results.health import dependent_counts, outage_table
 from gxsim.simulation.results.nodes import KINDS_OF_LOAD, capacity
@@ -29,6 +29,8 @@ from gxsim.simulation.results.workloads import answering_by_owner
 
 ONE_NODE, TWO_NODES, ZONES, REGIONS = "1 node", "2 nodes", "zone", "region"  # values of the column ``loss``
 QUORUM_KINDS = (GROUP, CONTROL_PLANE.kind)
+CRITICAL_KINDS = (CONTROL_PLANE.kind, PATH, GROUP, DNS.kind)  # worst first, as in the report of ``lose``
+MAX_ELECTION_S = 60.0
 FULL_PERCENT = 100.0
 
 
@@ -94,6 +96,25 @@ class Damage:
         return [outage for outage in self.outages if outage.vertex.kind not in (SERVICE, *QUORUM_KINDS)]
 
     @property
+    def critical_kinds(self) -> set[str]:
+        """Which of the control plane, user requests, quorums and DNS go down. A leader election does not count."""
+        kinds = {
+            outage.vertex.kind
+            for outage in self.outages
+            if outage.is_permanent or isinstance(outage, ScreenedOutage) or outage.observed_s > MAX_ELECTION_S
+        }
+        for failing in self.causes:
+            if failing["state"] == STATES[FAILS] and (failing["to_s"] is None or failing["kind"] == DNS.kind):
+                kinds.add(failing["kind"])
+        return kinds.intersection(CRITICAL_KINDS)
+
+    @property
+    def criticality(self) -> tuple[bool, ...]:
+        """For each of ``CRITICAL_KINDS``, whether it goes down. Larger is worse, and outranks ``severity``."""
+        down = self.critical_kinds
+        return tuple(kind in down for kind in CRITICAL_KINDS)
+
+    @property
     def severity(self) -> tuple[float, ...]:
         """Larger is worse: Services that stay down, quorums, all Services, workloads, downtime, missing pods."""
         services, workloads = self.services, self.workloads
@@ -124,8 +145,8 @@ def size_label(size: int) -> str:
 
 
 def worst_first(damages: Iterable[Damage]) -> list[Damage]:
-    """Sort by severity, keeping the order of equal ones."""
-    return sorted(damages, key=lambda damage: damage.severity, reverse=True)
+    """Sort by criticality and then by severity, keeping the order of equal ones."""
+    return sorted(damages, key=lambda damage: (damage.criticality, damage.severity), reverse=True)
 
 
 def simulate_damage(sweep: FailureSweep, failure: Failure, namespace: str = "") -> Damage:

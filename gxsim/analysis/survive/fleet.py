@@ -154,7 +154,7 @@ def _severity(member: Member) -> tuple[Any, ...]:
         row["nodes"] == 1,
         bool(unsafe),
         len(row["failing_before"]),
-        unsafe[0].severity[:5] if unsafe else (),
+        (unsafe[0].criticality, unsafe[0].severity[:5]) if unsafe else (),
         len(unsafe) / row["nodes"],
         row["pending"] or 0,
         len(row["blocked_nodes"]),

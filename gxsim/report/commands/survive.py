@@ -26,9 +26,7 @@ from gxsim.report.failures.survive import (
     detail_grids,
     harmful_failures,
     harmful_pairs,
-    lost_foundations,
     main_grid,
-    most_urgent_first,
 )
 from gxsim.report.text.formatting import approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
@@ -36,7 +34,7 @@ from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP, PATH
 
 ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_SERVERS)
 MAX_FACTS = 3
-FOUNDATION_EFFECTS = {
+CRITICAL_EFFECTS = {
     CONTROL_PLANE.kind: "the control plane",
     PATH: "user requests",
     GROUP: "a quorum",
@@ -53,7 +51,7 @@ def survive_answer(
     further runs, which *with_fixes* can turn off.
     """
     gains, facts = result.gains if with_fixes else ScoreGains(), list(_facts(result))
-    worst = next(iter(most_urgent_first(result.unsafe())), None) if with_fixes and result.has_advice else None
+    worst = next(iter(result.unsafe()), None) if with_fixes and result.has_advice else None
     loss = result.explain(worst) if worst else None
     fixes = _fixes(loss, gains, command)
     if loss:
@@ -132,8 +130,8 @@ def survive_headline(result: Survival) -> str:
 
 def _worst_loss(result: Survival) -> str:
     """Return a clause that names the most urgent cluster-wide outage, if any node failure causes one."""
-    lost = [lost_foundations(damage) for damage in result.unsafe()]
-    for kind, effect in FOUNDATION_EFFECTS.items():
+    lost = [damage.critical_kinds for damage in result.unsafe()]
+    for kind, effect in CRITICAL_EFFECTS.items():
         if count := sum(kind in kinds for kinds in lost):
             subject = "it" if len(lost) == 1 else str(count)
             return f"; {subject} {plural(count, 'takes', 'take')} down {effect}"

@@ -14,7 +14,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL
 from gxsim.report.common.view import Answer
 from gxsim.report.failures.score import score_notes
-from gxsim.report.failures.survive import area_noun, describe_impact, most_urgent_first
+from gxsim.report.failures.survive import area_noun, describe_impact
 from gxsim.report.text.formatting import DAY_S, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.short_names import fit_names
@@ -97,7 +97,7 @@ def _worst_impact(member: Member, width: int) -> Cell:
     if len(survival.nodes) == 1:
         return Cell("everything (single node)", "bad")
     if survival.unsafe() and not survival.down_before:
-        return Cell(describe_impact(most_urgent_first(survival.unsafe())[0], width), "bad")
+        return Cell(describe_impact(survival.unsafe()[0], width), "bad")
     if down := [*survival.down_before, *member.row["failing_before"]]:
         return Cell(label + fit_names(down, width - len(label)), "bad")
     if inconclusive := survival.count(ONE_NODE, Method.INCONCLUSIVE):

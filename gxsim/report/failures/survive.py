@@ -1,7 +1,7 @@
 """The tables of ``gxsim survive``: the damage of each failure, worst first."""
 
 import math
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -29,9 +29,7 @@ from gxsim.simulation.dependencies.states import FAILS, STATES
 from gxsim.simulation.reasons.causes import text_of_cause
 
 LOADS = ("requests", "limits", "usage")
-FOUNDATIONS = (CONTROL_PLANE.kind, PATH, GROUP, DNS.kind)  # most urgent first, as in the table of lose
 MAX_EXPLAINED = 12  # the worst failures, which are simulated again for their causes
-MAX_ELECTION_S = 60.0
 TABLE_WIDTH = 82  # what the column "Stay down" and the gaps leave of 100
 MIN_IMPACT_WIDTH = 24
 MAX_OWNERS_WIDTH = 18
@@ -47,31 +45,7 @@ def area_noun(result: Survival, kind: str) -> str:
 
 def harmful_failures(result: Survival, kind: str) -> list[Damage]:
     """List the failures of a *kind* that do any damage, worst first."""
-    return most_urgent_first(damage for damage in result.damages if damage.kind == kind and any(damage.severity))
-
-
-def most_urgent_first(damages: Iterable[Damage]) -> list[Damage]:
-    """Sort by damage, but begin with what affects the whole cluster: control plane, requests, quorums and DNS."""
-
-    def urgency(damage: Damage) -> tuple[bool, ...]:
-        lost = lost_foundations(damage)
-        return tuple(kind in lost for kind in FOUNDATIONS)
-
-    return sorted(worst_first(damages), key=urgency, reverse=True)
-
-
-def lost_foundations(damage: Damage) -> set[str]:
-    """Return the kinds of ``FOUNDATIONS`` that *damage* takes down. A leader election does not count."""
-    lasting = (
-        outage
-        for outage in damage.outages
-        if outage.is_permanent or isinstance(outage, ScreenedOutage) or outage.observed_s > MAX_ELECTION_S
-    )
-    kinds = {outage.vertex.kind for outage in lasting}
-    for failing in damage.causes:
-        if failing["state"] == STATES[FAILS] and (failing["to_s"] is None or failing["kind"] == DNS.kind):
-            kinds.add(failing["kind"])
-    return kinds.intersection(FOUNDATIONS)
+    return worst_first(damage for damage in result.damages if damage.kind == kind and any(damage.severity))
 
 
 def harmful_pairs(result: Survival) -> list[Damage]:
@@ -82,7 +56,7 @@ def harmful_pairs(result: Survival) -> list[Damage]:
         known = {name for single in alone for name in (*single.may_fail, *(outage.name for outage in single.services))}
         may_fail = tuple(name for name in pair.may_fail if name not in known)
         pairs.append(replace(pair, outages=pair.beyond(singles), may_fail=may_fail))
-    return most_urgent_first(pair for pair in pairs if pair.outages or pair.may_fail)
+    return worst_first(pair for pair in pairs if pair.outages or pair.may_fail)
 
 
 def already_down(result: Survival) -> dict[str, str]:

@@ -8,14 +8,14 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Any
 
-from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, AnyOutage, Damage, Method
+from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, AnyOutage, Damage, Method, worst_first
 from gxsim.analysis.survive.survive import Survival
 from gxsim.loader.scenario.targets import LABELS
 from gxsim.report.charts.short_labels import short_labels
 from gxsim.report.common import document
 from gxsim.report.common.footer import footer_document
 from gxsim.report.failures.lose import Impact
-from gxsim.report.failures.survive import MAX_EXPLAINED, explain_outages, lost_foundations, most_urgent_first
+from gxsim.report.failures.survive import MAX_EXPLAINED, explain_outages
 from gxsim.report.files.answer_page import page_context
 from gxsim.report.page.files import DOCUMENT, PAGE, table_files
 from gxsim.report.render import render
@@ -111,7 +111,7 @@ def cluster_map_files(survival: Survival) -> dict[str, str]:
 
 def map_zones(survival: Survival) -> list[Zone]:
     """Group the nodes by zone. Their ids follow the damage, so ``node-0`` is the worst."""
-    singles = {damage.nodes[0]: damage for damage in most_urgent_first(survival.damages) if damage.kind == ONE_NODE}
+    singles = {damage.nodes[0]: damage for damage in worst_first(survival.damages) if damage.kind == ONE_NODE}
     ranked = list(dict.fromkeys((*singles, *survival.nodes)))
     kind, zone_of = _find_zones(survival)
     members = defaultdict[str, list[MapItem]](list)
@@ -193,7 +193,7 @@ def damage_level(damage: Damage) -> Level:
 
 
 def _summarise(damage: Damage) -> str:
-    if CONTROL_PLANE.kind in lost_foundations(damage):
+    if CONTROL_PLANE.kind in damage.critical_kinds:
         return "control plane down"
     for outages, noun in ((damage.services, "Service"), (damage.workloads, "workload")):
         if outages:

@@ -5,7 +5,9 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.damage import ONE_NODE
 from gxsim.cli import app
+from gxsim.report.failures.survive import harmful_failures
 from gxsim.report.render import render
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.builders import write_text
@@ -36,6 +38,15 @@ def test_a_real_cluster_fits_one_screen(name):
     answer = render(gxsim.survive(real_cluster(name)))
     assert_fits_screen(screen(answer))
     assert screen(answer, verbose=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["gx", *DUMPS])
+def test_the_rank_column_follows_the_order_of_the_report(name):
+    result = gxsim.survive(real_cluster(name), sizes=1, score=False)
+    ranks = {row["lost"]: row["rank"] for row in result.matrix.rows()}
+    shown = [ranks[damage.lost] for damage in harmful_failures(result, ONE_NODE)]
+    assert shown == list(range(1, len(shown) + 1))
 
 
 def test_an_unsafe_zone_is_shown_if_no_node_is(tmp_path):
