@@ -1,1 +1,4 @@
-"""Tables and figures for placement, headroom, sizing and growth. The reports in ``report.commands`` assemble them."""
+"""Tables and figures for placement, headroom, sizing and growth, which ``report.commands`` assembles into reports.
+
+Start with ``placement`` for a table and ``node_blocks`` for a figure.
+"""

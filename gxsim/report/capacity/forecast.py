@@ -13,8 +13,16 @@ from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, heading, headings, row
 from gxsim.simulation.storage.amounts import decimal, span
 from gxsim.simulation.storage.drivers import DAY_S, MONTH_DAYS, Coupling
-from gxsim.simulation.storage.forecast import ALERT_SHARE, QUANTILES, Forecast, LostStandby, Purchase, has_hard_limit
-from gxsim.simulation.storage.moves import COPY_RATE_BYTES, Move
+from gxsim.simulation.storage.forecast import (
+    ALERT_SHARE,
+    COPY_RATE_BYTES,
+    QUANTILES,
+    Forecast,
+    LostStandby,
+    Move,
+    Purchase,
+    has_hard_limit,
+)
 from gxsim.simulation.storage.rpo_rto import LOSSES, WHICH_PAIRS, Exposure, SecondLoss
 from gxsim.simulation.storage.statements import Finding
 
@@ -80,7 +88,7 @@ def alike(levels: Forecast) -> list[list[int]]:
 
 
 def group_name(first: str, group: Sized) -> str:
-    """Name a group of identical volumes by its *first* member."""
+    """Return the name of the *first* volume in a *group* of identical ones, with a count of the rest."""
     return first if len(group) == 1 else f"{first} +{len(group) - 1}"
 
 

@@ -27,7 +27,8 @@ from gxsim.util.units import counted, human_bytes, human_cpu, listed
 RESOURCES = (("CPU", human_cpu), ("Mem", human_bytes))
 NAMESPACE_COLOURS = ("answering", "warn", "good", "arrived", "waiting")  # "bad" is reserved for failures
 OTHERS = "down"
-MOST_NODES, FEW_NODES = 48, 12  # that are drawn one by one, and all of them beside those of another cluster
+MOST_NODES = 48  # larger clusters get a heat map
+FEW_NODES = 12  # up to this size, a comparison also draws the unchanged nodes
 GAP, MIN_WIDTH, MIN_HEIGHT, MAX_HEIGHT, PENDING_HEIGHT = 14, 175, 31, 72, 44  # pixels, of a node
 MAX_HEIGHT_ON_SLIDE = 110
 NAME, LABEL, FREE = 14, 28, 62  # pixels for the name of a node, and left and right of its bars
@@ -53,7 +54,11 @@ MAX_CELL, MIN_CELL_WITH_NUMBER = 44, 23
 
 
 class _Style(NamedTuple):
-    """What all nodes of a picture share: the keys of namespaces, and the amounts that fill a bar; 0: a node's own."""
+    """What all nodes of a picture share.
+
+    ``keys`` has the legend entry of each namespace. ``full`` has the CPU and memory that fill a bar, or zeros if each
+    node has its own scale.
+    """
 
     keys: dict[str, Key]
     full: tuple[int, ...]
@@ -99,7 +104,7 @@ def _draw_blocks(sheet: Sheet, sides: Sequence[Contents], note: str, arrived: st
         keys.append(Key("other namespaces", OTHERS))
     keys.append(Key("free", "paper"))
     if any(block.has_arrived for block in blocks):
-        keys.append(Key(arrived, "paper", hatched=True))
+        keys.append(Key(arrived, "paper", dotted=True))
     sheet.legend(keys)
     last = [*(block for node in sides[-1].nodes for block in node.blocks), *sides[-1].pending]
     notes = [note, "Each block is a pod, sized by its request. CPU is in cores."]
@@ -108,25 +113,27 @@ def _draw_blocks(sheet: Sheet, sides: Sequence[Contents], note: str, arrived: st
     if without := sum(not any(block.requests) for block in last):
         notes.append(f"Not shown: {counted(without, 'pod')} without requests.")
     sheet.write(" ".join(notes))
-    room = sheet.free.below(6 + (LINE + 2) * (len(sides) > 1))
-    boxes, count = room.columns(len(sides), 2 * GAP), len(sides[0].nodes)
-    height = room.height - PENDING_HEIGHT * any(side.pending for side in sides)
+    area = sheet.free.below(6 + (LINE + 2) * (len(sides) > 1))
+    boxes, count = area.columns(len(sides), 2 * GAP), len(sides[0].nodes)
+    height = area.height - PENDING_HEIGHT * any(side.pending for side in sides)
     columns = _columns(count, boxes[0].width, height, 250 if len(sides) == 1 else 50 * FEW_NODES)
     if not columns:
         return False
     rows = math.ceil(count / columns)
     max_height = MAX_HEIGHT if rows <= 6 else 50
-    each = min(height / max(rows, 1), MAX_HEIGHT_ON_SLIDE if sheet.paper.is_fixed else max_height)
+    row_height = min(height / max(rows, 1), MAX_HEIGHT_ON_SLIDE if sheet.paper.is_fixed else max_height)
     for side, box in zip(sides, boxes, strict=True):
         sheet.text(box.left, box.top - 12, side.heading, size=TEXT + 2)
         places = box.columns(columns, GAP)
-        size = TEXT if each >= 50 and columns < 3 else SMALL
+        size = TEXT if row_height >= 50 and columns < 3 else SMALL
         labels = _labels(side.nodes, places[0].width, size)
         for index, (node, label) in enumerate(zip(side.nodes, labels, strict=True)):
-            place = places[index % columns]._replace(top=box.top + index // columns * each, height=0.9 * each - 1)
+            place = places[index % columns]._replace(
+                top=box.top + index // columns * row_height, height=0.9 * row_height - 1
+            )
             _draw_node(sheet, place, node, style, label=label, size=size)
         if side.pending:
-            _draw_pending(sheet, box.below(rows * each), side.pending, style, places[0].width - LABEL - FREE)
+            _draw_pending(sheet, box.below(rows * row_height), side.pending, style, places[0].width - LABEL - FREE)
     return True
 
 
@@ -135,9 +142,9 @@ def _columns(count: int, width: float, height: float, usual_height: float) -> in
 
     Each column allows the figure another *usual_height*.
     """
-    most = int((width + GAP) // (MIN_WIDTH + GAP))
-    at_ease = (n for n in range(1, most) if math.ceil(count / n) * 50 <= min(height, usual_height * n))
-    return next(at_ease, most if math.ceil(count / most) * MIN_HEIGHT <= height else 0)
+    max_columns = int((width + GAP) // (MIN_WIDTH + GAP))
+    comfortable = (n for n in range(1, max_columns) if math.ceil(count / n) * 50 <= min(height, usual_height * n))
+    return next(comfortable, max_columns if math.ceil(count / max_columns) * MIN_HEIGHT <= height else 0)
 
 
 def _namespace_keys(blocks: Sequence[Block]) -> dict[str, Key]:
@@ -152,8 +159,9 @@ def _namespace_keys(blocks: Sequence[Block]) -> dict[str, Key]:
 
 
 def _full(nodes: Sequence[NodeContents]) -> tuple[int, ...]:
+    """Return the CPU and memory that fill a bar, or zeros if the nodes differ too much to share a scale."""
     sizes = [[size for node in nodes if (size := max(node.offered[r], node.requested(r)))] or [1] for r in (0, 1)]
-    return tuple(map(max, sizes)) if all(max(of) <= MAX_RATIO * min(of) for of in sizes) else (0, 0)
+    return tuple(map(max, sizes)) if all(max(amounts) <= MAX_RATIO * min(amounts) for amounts in sizes) else (0, 0)
 
 
 def _state(node: NodeContents) -> str:
@@ -162,12 +170,12 @@ def _state(node: NodeContents) -> str:
 
 def _labels(nodes: Sequence[NodeContents], width: float, size: float) -> list[str]:
     """Shorten each node name to fit beside its state, in the same way where possible."""
-    names, by_room = [node.name for node in nodes], dict[float, list[str]]()
+    names, by_width = [node.name for node in nodes], dict[float, list[str]]()
     usual = text_width("110 pods", SMALL)
-    rooms = [width - 8 - max(usual, text_width(_state(node), SMALL) + 6) for node in nodes]
-    for room in rooms:
-        by_room[room] = by_room.get(room) or fitting_labels(names, room, size)
-    return [by_room[room][index] for index, room in enumerate(rooms)]
+    label_widths = [width - 8 - max(usual, text_width(_state(node), SMALL) + 6) for node in nodes]
+    for label_width in label_widths:
+        by_width[label_width] = by_width.get(label_width) or fitting_labels(names, label_width, size)
+    return [by_width[label_width][index] for index, label_width in enumerate(label_widths)]
 
 
 def _draw_node(sheet: Sheet, box: Box, node: NodeContents, style: _Style, *, label: str, size: float) -> None:
@@ -208,7 +216,7 @@ def _draw_bar(sheet: Sheet, bar: Box, blocks: Sequence[Block], style: _Style, *,
         if width := block.requests[resource] * scale:
             key = style.keys.get(block.namespace)
             box = Box(x, bar.top, width - min(1.0, width / 4), bar.height)
-            sheet.fill(box, key.colour if key else OTHERS, hatched=block.has_arrived)
+            sheet.fill(box, key.colour if key else OTHERS, dotted=block.has_arrived)
             if key and signed != key.sign and box.width >= 7 and not block.has_arrived:
                 sheet.sign(box, signed := key.sign, key.colour)
             x += width
@@ -217,14 +225,14 @@ def _draw_bar(sheet: Sheet, bar: Box, blocks: Sequence[Block], style: _Style, *,
 def _draw_pending(sheet: Sheet, box: Box, blocks: Sequence[Block], style: _Style, node_width: float) -> None:
     """Draw the Pending pods, on the scale of the nodes if they fit."""
     sums = [sum(block.requests[resource] for block in blocks) for resource in (0, 1)]
-    room = box.width - LABEL - FREE
+    bar_width = box.width - LABEL - FREE
     scales = [node_width / full if full else math.inf for full in style.full]
-    is_smaller = any(total and total * scale > room for total, scale in zip(sums, scales, strict=True))
+    is_smaller = any(total and total * scale > bar_width for total, scale in zip(sums, scales, strict=True))
     heading = f"Pending: {counted(len(blocks), 'pod')}{', on another scale' if is_smaller else ''}"
     sheet.text(box.left, box.top + 7, heading, colour="bad")
     for resource, (title, written) in enumerate(RESOURCES):
-        bar = Box(box.left + LABEL, box.top + 17 + 13 * resource, room, 11)
-        scale = min(scales[resource], room / max(sums[resource], 1))
+        bar = Box(box.left + LABEL, box.top + 17 + 13 * resource, bar_width, 11)
+        scale = min(scales[resource], bar_width / max(sums[resource], 1))
         _draw_bar(sheet, bar, blocks, style, resource=resource, scale=scale)
         sheet.text(box.left, bar.top + 5.5, title, size=SMALL - 1, colour="faint")
         end = bar.left + sums[resource] * scale + 4
@@ -245,24 +253,26 @@ def _draw_heat_map(sheet: Sheet, sides: Sequence[Contents], arrived: str) -> Non
     sheet.legend([*HEAT, *marks])
     sheet.write("Each square is a node, in table order. Its shade is the share that pods request.")
     lines = _heat_lines(sides[-1])
-    room = sheet.free.below(4)
-    width = room.columns(2, 2 * GAP)[0].width  # and no map is higher than that
-    room = room._replace(height=min(room.height - 1.4 * SMALL * len(lines) - 6, (width + LINE + 6) * len(sides)))
-    count, each = len(sides[0].nodes), room.height / len(sides)
-    cell, columns = max((min(width / n, (each - LINE - 6) / math.ceil(count / n)), n) for n in range(1, count + 1))
+    area = sheet.free.below(4)
+    width = area.columns(2, 2 * GAP)[0].width  # and no map is higher than that
+    area = area._replace(height=min(area.height - 1.4 * SMALL * len(lines) - 6, (width + LINE + 6) * len(sides)))
+    count, side_height = len(sides[0].nodes), area.height / len(sides)
+    cell, columns = max(
+        (min(width / n, (side_height - LINE - 6) / math.ceil(count / n)), n) for n in range(1, count + 1)
+    )
     cell = min(cell, MAX_CELL)
     columns = min(columns, int(width / cell + 1e-9))
     height = LINE + 6 + cell * math.ceil(count / columns)
     for index, side in enumerate(sides):
-        for resource, box in enumerate(room.below(index * height).columns(2, 2 * GAP)):
+        for resource, box in enumerate(area.below(index * height).columns(2, 2 * GAP)):
             sheet.text(box.left, box.top + 9, cut(_heat_heading(side, resource), box.width, TEXT))
             for place, node in enumerate(side.nodes):
                 row, column = divmod(place, columns)
                 square = Box(box.left + column * cell, box.top + LINE + 2 + row * cell, 0.93 * cell, 0.93 * cell)
                 _draw_square(sheet, square, node, resource)
-    sheet.top = room.top + len(sides) * height
+    sheet.top = area.top + len(sides) * height
     for line, colour in lines:
-        sheet.write(line, colour=colour, most_lines=1)
+        sheet.write(line, colour=colour, max_lines=1)
 
 
 def _percent(node: NodeContents, resource: int) -> float:

@@ -21,12 +21,12 @@ from gxsim.util.units import counted, listed
 Level = Mapping[str, Any]
 FAILURES = {"none": "no failure", "node": "1 node down", "node=2": "2 nodes down", "zone": "1 zone down"}
 EXISTING, NEW = Key("existing nodes", "whole"), Key("new nodes", "answering")
-REMOVABLE = Key("can be removed", "good", hatched=True)
+REMOVABLE = Key("can be removed", "good", dotted=True)
 KEEPS_N_MINUS_1 = "Nodes are removed only if N-1 capacity remains."
 
 
 def limit_label(limit: Limit) -> str:
-    """Name what prevents a plan with fewer nodes."""
+    """Return a label for the constraint that prevents a plan with fewer nodes."""
     if limit.kind == RESOURCE:
         return resource_label(limit.name)
     if limit.violation:
@@ -80,7 +80,7 @@ def resilience_picture(result: Sizing, paper: Paper) -> Picture:
         notes.append(KEEPS_N_MINUS_1)
     if result.price_dates:
         notes.append(f"Prices are on-demand list prices of {listed(result.price_dates)}, unless configured.")
-    sheet.write(" ".join(notes), most_lines=3)
+    sheet.write(" ".join(notes), max_lines=3)
     unit = f"{reachable[0]['currency'] or 'price'} a month" if is_priced else "nodes"
     draw_rows(sheet, [_bar_row(result, level, is_priced) for level in levels], partial(count_scale, title=unit))
     return sheet.picture()

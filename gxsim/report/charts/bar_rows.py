@@ -103,7 +103,7 @@ def draw_rows(sheet: Sheet, rows: Sequence[Row], scale: Callable[[float], Scale]
         for start, stop, key in row.bars:
             if stop > start:
                 bar_box = Box(left + start * pixels, y + 0.15 * height, max(1.5, (stop - start) * pixels), 0.7 * height)
-                sheet.fill(bar_box, key.colour, hatched=key.hatched, layer=1)
+                sheet.fill(bar_box, key.colour, dotted=key.dotted, layer=1)
         x = left + end * pixels + 6
         lines = wrapped(row.text, box.right - x, SMALL, 2 if height >= 2 * LINE_IN_ROW else 1)
         for index, text in enumerate(lines):

@@ -56,11 +56,11 @@ class Box(NamedTuple):
 
 
 class Key(NamedTuple):
-    """A legend entry. ``hatched`` and ``sign`` set it apart without colour; on a sheet, the pattern is dots."""
+    """A legend entry. ``dotted`` and ``sign`` set it apart without relying on colour."""
 
     label: str
     colour: str
-    hatched: bool = False
+    dotted: bool = False
     sign: str = ""
 
 
@@ -74,16 +74,16 @@ class Sheet:
         self._texts: list[Text] = []
         self._bottom = 0.0
         if title:
-            self.write(title, size=TITLE, colour="ink", most_lines=MOST_TITLE_LINES)
+            self.write(title, size=TITLE, colour="ink", max_lines=MOST_TITLE_LINES)
             self.top += 4
 
     @property
     def free(self) -> Box:
         return Box(MARGIN, self.top, self.paper.width - 2 * MARGIN, self.paper.height - MARGIN / 2 - self.top)
 
-    def write(self, text: str, *, size: float = SMALL, colour: str = "faint", most_lines: int = 2) -> None:
+    def write(self, text: str, *, size: float = SMALL, colour: str = "faint", max_lines: int = 2) -> None:
         """Add *text* across the full width, below the previous text."""
-        for line in wrapped(text, self.free.width, size, most_lines):
+        for line in wrapped(text, self.free.width, size, max_lines):
             self.text(MARGIN, self.top + 0.7 * size, line, size=size, colour=colour)
             self.top += 1.4 * size
 
@@ -95,20 +95,20 @@ class Sheet:
             if x + width > self.free.right:
                 x, self.top = MARGIN, self.top + LINE
             patch = Box(x, self.top + 2, 13, 13)
-            self.fill(patch, key.colour, hatched=key.hatched)
+            self.fill(patch, key.colour, dotted=key.dotted)
             self.frame(patch)
             self.sign(patch, key.sign, key.colour)
             self.text(x + 18, self.top + 8.5, key.label, size=SMALL)
             x += width + 12
         self.top += LINE + 2 if keys else 0
 
-    def fill(self, box: Box, colour: str, *, hatched: bool = False, layer: int = 0) -> None:
+    def fill(self, box: Box, colour: str, *, dotted: bool = False, layer: int = 0) -> None:
         """Fill *box*. A higher *layer* covers a lower one."""
-        self.polygon(rectangle(box.left, box.right, box.top, box.bottom), colour, hatched=hatched, layer=layer)
+        self.polygon(rectangle(box.left, box.right, box.top, box.bottom), colour, dotted=dotted, layer=layer)
         self._bottom = max(self._bottom, box.bottom)
 
-    def polygon(self, corners: Sequence[Point], colour: str, *, hatched: bool = False, layer: int = 0) -> None:
-        self._polygons.setdefault((layer, colour, hatched), []).append(corners)
+    def polygon(self, corners: Sequence[Point], colour: str, *, dotted: bool = False, layer: int = 0) -> None:
+        self._polygons.setdefault((layer, colour, dotted), []).append(corners)
 
     def frame(self, box: Box, colour: str = "faint", width: float = 0.7) -> None:
         """Outline *box* with four thin rectangles, which matplotlib draws faster than lines."""
@@ -149,7 +149,7 @@ class Sheet:
         """Return everything that was drawn. The limits of the picture are its size."""
         height = self.paper.height if self.paper.is_fixed else math.ceil(self._bottom + MARGIN)
         layers = sorted(self._polygons.items(), key=lambda item: item[0][0])
-        areas = [Area(polygons, colour, dotted=patterned) for (_, colour, patterned), polygons in layers]
+        areas = [Area(polygons, colour, dotted=dotted) for (_, colour, dotted), polygons in layers]
         return Picture((0, self.paper.width), (height, 0), (), areas, self._lines, self._texts)
 
 
@@ -176,11 +176,11 @@ def cut(text: str, width: float, size: float) -> str:
     return f"{text.rstrip()}…"
 
 
-def wrapped(text: str, width: float, size: float, most_lines: int) -> list[str]:
+def wrapped(text: str, width: float, size: float, max_lines: int) -> list[str]:
     """Wrap *text* to *width*, and truncate the last line if the lines run out."""
     lines: list[str] = []
     for word in re.findall(r"\S+(?: (?:%|[kMGTP]B\b)\S*)?", text):
-        if lines and (len(lines) == most_lines or text_width(f"{lines[-1]} {word}", size) <= width):
+        if lines and (len(lines) == max_lines or text_width(f"{lines[-1]} {word}", size) <= width):
             lines[-1] += f" {word}"
         else:
             lines.append(word)

@@ -25,10 +25,10 @@ def short_labels(labels: Sequence[str], letters: int) -> list[str]:
     if len(set(hosts.values())) < len(names):
         hosts = {name: name for name in names}
 
-    def with_names_of(label: str, length: int) -> str:
+    def shorten_names(label: str, length: int) -> str:
         return _NAME.sub(lambda name: _short_name(hosts[name[0]], length, [*hosts.values()]), label)
 
-    def shortened(label: str) -> str:
+    def fit_label(label: str) -> str:
         lengths = [len(hosts[name]) for name in _NAME.findall(label)]
         for_names = letters - len(_NAME.sub("", label))
         fitting = (
@@ -36,9 +36,9 @@ def short_labels(labels: Sequence[str], letters: int) -> list[str]:
             for length in range(letters, MIN_NAME_LENGTH, -1)
             if sum(min(length, full) for full in lengths) <= for_names
         )
-        return with_names_of(label, next(fitting, MIN_NAME_LENGTH))
+        return shorten_names(label, next(fitting, MIN_NAME_LENGTH))
 
-    return [label if len(label) <= letters else shortened(label) for label in labels]
+    return [label if len(label) <= letters else fit_label(label) for label in labels]
 
 
 def _short_name(name: str, letters: int, names: Sequence[str]) -> str:

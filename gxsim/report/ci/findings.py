@@ -8,6 +8,7 @@ from gxsim.analysis.review.suite.exceptions import EXPIRED, UNUSED
 from gxsim.model.base.table import Table
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
 from gxsim.report.common.view import Fix
+from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, listed
 
@@ -85,7 +86,7 @@ def idle_exceptions(exceptions: Table) -> Iterator[str]:
         rows = [exception for exception in exceptions.rows() if exception["state"] == state]
         names = [f"{cells['object']} ({cells['rule']}, until {cells['last_day']})" for cells in rows]
         if names:
-            noun = "exception" if len(names) == 1 else "exceptions"
+            noun = plural(len(names), "exception", "exceptions")
             yield f"{state.capitalize()} {noun}: {listed(names, 2)}."
 
 

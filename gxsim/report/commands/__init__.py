@@ -1,1 +1,1 @@
-"""What each question shows, in the terminal as in a notebook: one module for each, which makes its ``Answer``."""
+"""One module per command, which turns its result into an ``Answer``. Start with ``place``, a short example."""

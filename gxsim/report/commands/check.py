@@ -71,7 +71,10 @@ def check_answer(checked: Checked) -> Answer:
 
 
 def _headline(worst: Finding, failure: Finding | None) -> str:
-    """Name the worst finding. Unless something is down already, add the worst node *failure*, often only a warning."""
+    """Describe the worst finding.
+
+    Unless something is already down, add the worst node *failure*, which is often only a warning.
+    """
     headline = format_headline(worst)
     candidates = [headline, f"{_describe([worst], MAX_HEADLINE_LENGTH - 1)}."]
     if failure and failure is not worst and worst.verdict <= Verdict.AT_RISK:
@@ -217,7 +220,7 @@ def _describe(group: Group, width: int) -> str:
 
 
 def _truncate(text: str, width: int) -> str:
-    return text if len(text) <= width else f"{text[: width - 1].rstrip()}…"
+    return text if len(text) <= width else f"{text[: width - 1].rstrip()}{ELLIPSIS}"
 
 
 def _shorten_node(name: str, width: int) -> str:

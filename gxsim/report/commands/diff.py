@@ -92,7 +92,7 @@ def _document(review: Review, scoped: Review, drift: dict[str, list[str]]) -> di
 
 
 def _relevant_input(review: Review) -> Beginning | None:
-    """For a change without effect, keep only the notes that could hide an effect."""
+    """Return the input summary. If the change has no effect, keep only the notes that could hide one."""
     if review.has_effect or review.beginning is None:
         return review.beginning
     notes = tuple(note for note in review.beginning.notes if note.about == ABOUT_STAND_INS)

@@ -76,7 +76,7 @@ def _scheduling_facts(result: Explained, fitting: Sequence[Row], plugins: Sequen
 
 
 def _score_differences(node: Row, other: Row, plugins: Sequence[str]) -> str:
-    """Name the plugins that score *node* differently from *other*, largest difference first."""
+    """List the plugins that score *node* differently from *other*, largest difference first."""
     differences = {plugin: (node[plugin] or 0) - (other[plugin] or 0) for plugin in plugins}
     ranked = sorted(filter(differences.get, plugins), key=lambda plugin: -abs(differences[plugin]))
     return ", ".join(f"{plugin} {differences[plugin]:+d}" for plugin in ranked[:MAX_PLUGINS])

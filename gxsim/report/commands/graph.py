@@ -9,7 +9,7 @@ from gxsim.model.base.notes import ABOUT_SERVICES
 from gxsim.model.spec.dependencies import START
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.view import Answer, Fix
-from gxsim.report.text.formatting import counted, duration, listed
+from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.simulation.dependencies.graph import FROM_OBJECTS, INFERRED, UNKNOWN, Dependency, Vertex
 from gxsim.simulation.dependencies.states import MAY_FAIL
@@ -53,7 +53,7 @@ def graph_headline(result: GraphAnswer) -> str:
     if not edges:
         return "No dependencies are configured or could be inferred."
     inferred = sum(edge.origin == INFERRED for edge in edges)
-    total = "1 dependency" if len(edges) == 1 else f"{len(edges)} dependencies"
+    total = f"{len(edges)} {plural(len(edges), 'dependency', 'dependencies')}"
     origins = f"{len(edges) - inferred} configured, {inferred} inferred"
     if denied := _denied(result, edges):
         return f"NetworkPolicies deny {len(denied)} of {total} ({origins})."

@@ -117,7 +117,7 @@ def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
 
 
 def _services_phrase(services: Sequence[str]) -> str:
-    """Name a single Service, or count several."""
+    """Return the name of a single Service, or the count of several."""
     if len(services) == 1 and services[0] in DNS_SERVICES:
         return "cluster DNS"
     return join_names(services, 40) if len(services) == 1 else counted(len(services), "Service")

@@ -218,7 +218,7 @@ def _endpoint_cause(endpoints: Sequence[str], obstacles: Mapping[str, Row]) -> s
 
 
 def obstacle_cause(obstacle: Row) -> str:
-    """Name the cause of a typed row of ``obstacles`` in a few words."""
+    """Describe the cause of *obstacle*, a typed row of the ``obstacles`` table, in a few words."""
     why = obstacle["why"]
     if why == LOST_VOLUME:
         return "local volume is deleted with the node"
@@ -281,7 +281,7 @@ def impacts_grid(impacts: Sequence[Impact]) -> Grid:
 
 
 def _affected_names(impacts: Sequence[Impact]) -> list[str]:
-    """Name the subjects of *impacts*. Several request paths are only counted."""
+    """Return the names of what *impacts* affect. Several request paths are replaced by their count."""
     paths = sum(impact.is_path for impact in impacts)
     if paths < 2:
         return [impact.name for impact in impacts]

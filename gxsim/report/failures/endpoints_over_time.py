@@ -16,7 +16,7 @@ from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series,
 from gxsim.util.units import human_duration
 
 WHOLE, FEWER = Key("up", "whole"), Key("degraded (height: share of endpoints)", "warn")
-NONE = Key("down", "bad", hatched=True)
+NONE = Key("down", "bad", dotted=True)
 MARK_LINES, MARK_LINE_PX = 3, 13  # labels above the chart
 SUMMARY_WIDTH_PX = 78  # to the right of the chart
 
@@ -127,7 +127,7 @@ def _draw_band(sheet: Sheet, box: Box, series: ServiceSeries, from_s: float, len
             key = _state_key(answering, expected)
             height = box.height * (answering / expected if key is FEWER else 1)
             part = Box(left, box.bottom - height, max(right - left, 1), height)
-            sheet.fill(part, key.colour, hatched=key.hatched, layer=(WHOLE, FEWER, NONE).index(key))
+            sheet.fill(part, key.colour, dotted=key.dotted, layer=(WHOLE, FEWER, NONE).index(key))
 
 
 def _draw_marks(sheet: Sheet, box: Box, marks: Sequence[tuple[float, str]], after_s: float, length_s: float) -> None:

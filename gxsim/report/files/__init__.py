@@ -1,1 +1,4 @@
-"""Pages, JSON Schemas and starter files that commands write."""
+"""Files that commands write: HTML pages, charts, JSON Schemas, and the starter files of ``gxsim init``.
+
+Start with ``answer_page`` for pages and ``scaffold`` for ``gxsim init``.
+"""

@@ -21,12 +21,12 @@ from gxsim.util.units import counted, human_duration
 
 MEASURES = {
     "requests": Key("by requests", "answering"),
-    "usage": Key("by usage", "arrived", hatched=True),
+    "usage": Key("by usage", "arrived", dotted=True),
     P95: Key("requests at p95", "warn"),
 }
 NO_OUTAGE = "no outage"
-PERMANENT, TEMPORARY = Key("down until repair", "bad"), Key("down temporarily", "warn", hatched=True)
-DRAIN, BLOCKED = Key("drain", "answering"), Key("blocked", "bad", hatched=True)
+PERMANENT, TEMPORARY = Key("down until repair", "bad"), Key("down temporarily", "warn", dotted=True)
+DRAIN, BLOCKED = Key("drain", "answering"), Key("blocked", "bad", dotted=True)
 REST = Key("reboot or new node", "whole")
 NAME_LETTERS = 44  # for the nodes of one failure
 

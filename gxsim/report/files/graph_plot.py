@@ -17,6 +17,7 @@ from gxsim.model.spec.dependencies import ALIVE, ASYNCHRONOUS, DEGRADES, READY, 
 from gxsim.report.charts.palette import LIGHT
 from gxsim.report.commands.graph import graph_headline
 from gxsim.report.text.printable import printable_line
+from gxsim.report.text.short_names import shorten
 from gxsim.simulation.dependencies.graph import FROM_OBJECTS, HOSTS, INFERRED, PATH, SERVICE, UNKNOWN, Vertex
 
 if TYPE_CHECKING:
@@ -234,13 +235,8 @@ def _draw_box(axes: Axes, box: Box, place: Point) -> None:
     axes.add_artist(
         Rectangle((x, y - HEIGHT / 2), WIDTH, HEIGHT, facecolor=box.fill, edgecolor=LIGHT["faint"], lw=0.6, zorder=3)
     )
-    axes.text(x + 0.07, y - 0.01, _short(box.name), fontsize=8, color=LIGHT["ink"], zorder=4)
-    axes.text(x + 0.07, y + 0.14, _short(box.detail, MAX_LETTERS + 8), fontsize=6.5, color=LIGHT["ink"], zorder=4)
-
-
-def _short(text: str, limit: int = MAX_LETTERS) -> str:
-    """Shorten *text* in the middle, because names differ at both ends."""
-    return text if len(text) <= limit else f"{text[: limit // 2]}…{text[1 - limit // 2 :]}"
+    axes.text(x + 0.07, y - 0.01, shorten(box.name, MAX_LETTERS), fontsize=8, color=LIGHT["ink"], zorder=4)
+    axes.text(x + 0.07, y + 0.14, shorten(box.detail, MAX_LETTERS + 8), fontsize=6.5, color=LIGHT["ink"], zorder=4)
 
 
 def _legend(axes: Axes, drawing: Drawing) -> None:

@@ -76,6 +76,11 @@ def init(
     node_shapes, scheduler, variables, strict
         As in ``gxsim.load``. A Scenario cannot hold node shapes or variables, so ``command`` repeats them.
 
+    Returns
+    -------
+    Starter
+        The paths of the new files, the node that fails in the Scenario, and the command that runs it.
+
     Raises
     ------
     ScenarioError
@@ -83,8 +88,9 @@ def init(
 
     Examples
     --------
-    >>> starter = gxsim.init("cluster.json", "study")  # doctest: +SKIP
-    >>> gxsim.run(starter.scenario)  # doctest: +SKIP
+    >>> starter = gxsim.init("shop.yaml", "study")
+    >>> starter.command
+    ('gxsim', 'run', 'study/scenario.yaml')
     """
     if isinstance(paths, Case):
         raise ScenarioError("case", "a Scenario refers to its input by path; pass the files instead of a Case")

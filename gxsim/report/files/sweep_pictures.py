@@ -17,7 +17,7 @@ SHADES = ("whole", "starting", "warn", "bad")  # from the best to the worst valu
 OUTLIER_FACTOR = 10  # an outlier is this many times further from the best than the previous point
 BEST, LIKE_BEST, OTHER, BASELINE = "good", "arrived", "down", "ink"
 KEYS = (Key("best", BEST, sign="★"), Key("statistically tied", LIKE_BEST))
-NO_VALUE = Key("no value", "line", hatched=True)
+NO_VALUE = Key("no value", "line", dotted=True)
 
 
 def sweep_pictures(answer: Sweep, paper: Paper) -> dict[str, Picture]:
@@ -111,7 +111,7 @@ def _draw_map(sheet: Sheet, answer: Sweep, *both: Dimension) -> None:
         for j, name in enumerate(rows):
             box = Box(x + 1, free.top + j * height + 1, width - 2, height - 2)
             if (column, name) not in cells:
-                sheet.fill(box, NO_VALUE.colour, hatched=True)
+                sheet.fill(box, NO_VALUE.colour, dotted=True)
                 continue
             point = cells[column, name]
             shades = (shade for shade, end in ends.items() if abs(point["mean"] - best) <= abs(end - best))
@@ -170,7 +170,7 @@ def _draw_effects(sheet: Sheet, influences: Sequence[Row]) -> None:
     longest = max(finite, default=1.0) * (1 if len(finite) == len(shown) else 2)
     for i, effect in enumerate(effects):
         width = max(1, box.width * min(effect / longest, 1))
-        sheet.fill(Box(box.left, box.top + i * ROW + 4, width, ROW - 8), "answering", hatched=math.isinf(effect))
+        sheet.fill(Box(box.left, box.top + i * ROW + 4, width, ROW - 8), "answering", dotted=math.isinf(effect))
 
 
 def _draw_panels(sheet: Sheet, answer: Sweep, points: Sequence[Row], axes: Sequence[Dimension]) -> None:

@@ -102,7 +102,7 @@ def describe_incident(result: PathsAnswer) -> Iterator[str]:
 
 
 def find_triggers(result: PathsAnswer) -> Iterator[str]:
-    """Name the faults and load peaks that can have caused failed requests."""
+    """Yield a description of each fault and load peak that may have caused requests to fail."""
     for cause in failure_causes(result.failures, result.fault_events, result.tables.get("overloads")):
         if isinstance(cause, Rise):
             yield LOAD_RISES[cause.kind].format(cause.population)

@@ -202,7 +202,7 @@ def test_only_undetected_failures_are_hatched(tmp_path: Path) -> None:
     legends = [entry for chart in charts(run_of(tmp_path, *served("cart", "b"))) for entry in chart.legend]
     assert {label.rpartition(", ")[2] for label, _, is_hatched in legends if is_hatched} == {"not yet detected"}
     sheet = Sheet(PAPERS["notebook"])
-    sheet.legend([Key("no endpoint", "bad", hatched=True)])
+    sheet.legend([Key("no endpoint", "bad", dotted=True)])
     assert {(area.hatched, area.dotted) for area in sheet.picture().areas if area.colour == "bad"} == {(False, True)}
 
 
