@@ -1,1 +1,1 @@
-"""Render results as text, HTML, JSON, CSV and SARIF. Start with ``common.view`` and ``commands``."""
+"""Render results as text, HTML, JSON, CSV and SARIF. Start with ``common.answer`` and ``commands``."""

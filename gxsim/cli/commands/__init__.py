@@ -1,1 +1,1 @@
-"""One module per command, holding only its options and output."""
+"""One module per command, holding only its options and output. Start with ``place``, a short example."""

@@ -1,4 +1,4 @@
-"""An Answer, printed as the user asked for it."""
+"""Print an Answer in the format that the user asked for."""
 
 import os
 import sys
@@ -23,22 +23,22 @@ from gxsim.simulation.results.scope import unknown_namespace
 
 def show_answer(answer: Answer, view: View) -> None:
     """Print *answer* in the format of *view*. Raises ScenarioError for an unknown namespace or table."""
-    only = _namespace_filter(answer, view)
+    row_filter = _namespace_filter(answer, view)
     if view.is_data:
-        _show_data(answer, view, only)
+        _show_data(answer, view, row_filter)
     else:
-        _show_report(answer, view, only)
+        _show_report(answer, view, row_filter)
 
 
-def _show_report(answer: Answer, view: View, only: NamespaceFilter | None) -> None:
-    if only:
-        answer = _filtered(answer, only)
+def _show_report(answer: Answer, view: View, row_filter: NamespaceFilter | None) -> None:
+    if row_filter:
+        answer = _filtered(answer, row_filter)
     namespace = view.namespace if answer.of_all_namespaces or answer.is_of_namespace else ""
     width = get_terminal_size((DEFAULT_WIDTH, SCREEN_LINES)).columns
     if view.quiet:
         echo_text(line_text(verdict_lines(answer, sys.maxsize)[0], colour=use_colour()) + "\n")
-        if only and not answer.of_all_namespaces:
-            echo(_of_all_namespaces(answer, only), err=True)
+        if row_filter and not answer.of_all_namespaces:
+            echo(_of_all_namespaces(answer, row_filter), err=True)
         _warn_of_input(answer)
     elif view.output == Format.markdown:
         from gxsim.report.markdown import answer_markdown
@@ -64,14 +64,14 @@ def use_colour() -> bool:
     return sys.stdout is not None and sys.stdout.isatty()
 
 
-def _filtered(answer: Answer, only: NamespaceFilter) -> Answer:
+def _filtered(answer: Answer, row_filter: NamespaceFilter) -> Answer:
     """Drop the rows of other namespaces, and say which parts of the answer stay cluster-wide."""
     details = answer.details
     return replace(
         answer,
-        table=answer.table and only.grid(answer.table),
-        details=lambda: map(only.grid, details()),
-        caveats=[_of_all_namespaces(answer, only), *answer.caveats],
+        table=answer.table and row_filter.grid(answer.table),
+        details=lambda: map(row_filter.grid, details()),
+        caveats=[_of_all_namespaces(answer, row_filter), *answer.caveats],
     )
 
 
@@ -85,16 +85,16 @@ def _namespace_filter(answer: Answer, view: View) -> NamespaceFilter | None:
     return NamespaceFilter(view.namespace, others, answer.whole_tables, answer.other_names)
 
 
-def of_namespace_only(namespace: str, of_all_namespaces: str) -> str:
-    """That an answer is about *namespace*, and what of it is not."""
-    return f"Showing {namespace} only; {of_all_namespaces} are cluster-wide."
+def of_namespace_only(namespace: str, cluster_wide_parts: str) -> str:
+    """Return the caveat that an answer covers only *namespace*, except for its *cluster_wide_parts*."""
+    return f"Showing {namespace} only; {cluster_wide_parts} are cluster-wide."
 
 
-def _of_all_namespaces(answer: Answer, only: NamespaceFilter) -> str:
-    """What ``-n`` does not narrow."""
+def _of_all_namespaces(answer: Answer, row_filter: NamespaceFilter) -> str:
+    """Return the caveat that says which parts of *answer* ``-n`` does not filter."""
     if answer.of_all_namespaces:
-        return of_namespace_only(only.namespace, answer.of_all_namespaces)
-    return f"The verdict is cluster-wide; -n {only.namespace} only filters rows."
+        return of_namespace_only(row_filter.namespace, answer.of_all_namespaces)
+    return f"The verdict is cluster-wide; -n {row_filter.namespace} only filters rows."
 
 
 def _warn_of_input(answer: Answer) -> None:
@@ -105,25 +105,26 @@ def _warn_of_input(answer: Answer) -> None:
             echo(caveat, err=True)
 
 
-def _show_data(answer: Answer, view: View, only: NamespaceFilter | None) -> None:
-    whole: dict[str, Any] = answer.document() | {"answer": [answer.headline, *answer.facts]}
+def _show_data(answer: Answer, view: View, row_filter: NamespaceFilter | None) -> None:
+    content: dict[str, Any] = answer.document() | {"answer": [answer.headline, *answer.facts]}
     if answer.beginning is not None:
         notes = document.plain(footer_document(answer.beginning, about=answer.about))
-        whole = whole | {name: value for name, value in notes.items() if name not in whole}
-    tables = _chosen_tables(whole["tables"], view, answer.main_table)
-    tables = (
-        {name: table if name in only.whole else only.table(table) for name, table in tables.items()} if only else tables
-    )
+        content = content | {name: value for name, value in notes.items() if name not in content}
+    tables = _chosen_tables(content["tables"], view, answer.main_table)
+    if row_filter:
+        tables = {
+            name: table if name in row_filter.whole else row_filter.table(table) for name, table in tables.items()
+        }
     if view.output == Format.csv:
         columns = next(iter(tables.values()))["columns"]
         echo_text(document.csv_text({name: [*map(_in_one_field, values)] for name, values in columns.items()}))
         _warn_of_input(answer)
     elif view.output == Format.yaml:
-        echo_text(msgspec.yaml.encode(whole | {"tables": tables}).decode())
+        echo_text(msgspec.yaml.encode(content | {"tables": tables}).decode())
     elif view.output == Format.rows:
-        echo_text(document.by_rows(whole | {"tables": tables}) + "\n")
+        echo_text(document.by_rows(content | {"tables": tables}) + "\n")
     else:
-        echo_text(document.lines(whole | {"tables": tables}) + "\n")
+        echo_text(document.lines(content | {"tables": tables}) + "\n")
 
 
 def _in_one_field(value: Any) -> Any:
@@ -131,7 +132,7 @@ def _in_one_field(value: Any) -> Any:
 
 
 def _chosen_tables(tables: dict[str, Any], view: View, main_table: str) -> dict[str, Any]:
-    """The table that the user named, for CSV else the main or the first one; all otherwise."""
+    """Select the table that ``--table`` names. The default is the main table for CSV, and all tables otherwise."""
     name = view.table
     if not name and view.output == Format.csv:
         name = main_table if main_table in tables else next(iter(tables), "")

@@ -1,1 +1,1 @@
-"""The parts that all reports share. Start with ``view``."""
+"""Caveats, fixes and JSON output that all reports share. Start with ``answer``, which every command builds."""

@@ -19,7 +19,7 @@ from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
 from gxsim.report.common.view import Fix
-from gxsim.report.text.formatting import approximate_duration, approximate_range
+from gxsim.report.text.formatting import approximate_duration, approximate_range, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted, listed
@@ -249,7 +249,7 @@ def _lose_command(nodes: Sequence[str], command: Sequence[str]) -> list[str]:
 def _recovery_fix(group: Sequence[Row]) -> Fix:
     action = group[0]["action"]
     nodes = list(dict.fromkeys(node for item in group for node in item["nodes"].items))
-    step = RECOVERY_INSTRUCTIONS[action].format(nodes="the node" if len(nodes) == 1 else "the nodes")
+    step = RECOVERY_INSTRUCTIONS[action].format(nodes=plural(len(nodes), "the node", "the nodes"))
     if not group[0]["is_under_way"]:
         step = f"if it happens, {step}"
     worst = [item for item in group if item["left_s"] is None] or group

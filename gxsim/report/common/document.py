@@ -18,36 +18,36 @@ from gxsim.report.text.printable import OBEYED, printable
 from gxsim.version import VERSION
 
 API_VERSION = "gxsim/v1alpha1"
-# A text that a spreadsheet would run: https://owasp.org/www-community/attacks/CSV_Injection
+# Text that a spreadsheet would run as a formula: https://owasp.org/www-community/attacks/CSV_Injection
 FORMULA = re.compile(r"[=+\-@\t\r\n\uff1d\uff0b\uff0d\uff20]")
 AS_THEY_ARE = frozenset({str, int, bool, type(None)})
 
 
 def tables_document(kind: str, tables: Iterable[Table], **fields: Any) -> dict[str, Any]:
-    """Tables of another answer than a run's, in the same form."""
+    """Build a JSON result of the given *kind*: the version header, *fields*, and the *tables* by name."""
     head = {"apiVersion": API_VERSION, "kind": kind, "schemaVersion": SCHEMA_VERSION, "gxsim": VERSION}
     return plain({**head, **fields, "tables": {table.name: table_document(table) for table in tables}})
 
 
 def lines(value: Any, depth: int = 0) -> str:
-    """JSON that can be read and compared: mappings are opened, lists of scalars stay on one line."""
-    pad, end = "  " * (depth + 1), "  " * depth
+    """Format *value* as indented JSON that diffs well. A list of scalars stays on one line."""
+    indent, closing_indent = "  " * (depth + 1), "  " * depth
     if isinstance(value, dict) and value and not isinstance(value, _Row):
-        inner = ",\n".join(f"{pad}{_dumped(key)}: {lines(item, depth + 1)}" for key, item in value.items())
-        return f"{{\n{inner}\n{end}}}"
+        inner = ",\n".join(f"{indent}{_dumped(key)}: {lines(child, depth + 1)}" for key, child in value.items())
+        return f"{{\n{inner}\n{closing_indent}}}"
     if isinstance(value, list) and any(issubclass(kind, dict | list) for kind in set(map(type, value))):
-        inner = ",\n".join(f"{pad}{lines(item, depth + 1)}" for item in value)
-        return f"[\n{inner}\n{end}]"
+        inner = ",\n".join(f"{indent}{lines(child, depth + 1)}" for child in value)
+        return f"[\n{inner}\n{closing_indent}]"
     return _dumped(value)
 
 
-def by_rows(whole: Mapping[str, Any]) -> str:
-    """The document *whole* as JSON in which each table is a list of objects, one for each row and line."""
+def by_rows(document: Mapping[str, Any]) -> str:
+    """Format *document* as JSON in which each table is a list of row objects, one per line."""
     tables = {
         name: [_Row(zip(table["columns"], row, strict=True)) for row in zip(*table["columns"].values(), strict=True)]
-        for name, table in whole["tables"].items()
+        for name, table in document["tables"].items()
     }
-    return lines({**whole, "tables": tables})
+    return lines({**document, "tables": tables})
 
 
 class _Row(dict[str, Any]):
@@ -55,19 +55,19 @@ class _Row(dict[str, Any]):
 
 
 def _dumped(value: Any) -> str:
-    """JSON with the letters of the input, and escapes for the characters that a terminal would obey."""
+    """Encode *value* as one line of JSON. Non-ASCII letters are kept, and control characters are escaped."""
     text = json.dumps(value, ensure_ascii=False, allow_nan=False)
     return text if text.isascii() else OBEYED.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
 
 
 def plain(value: Any) -> Any:
-    """*value* with numpy's numbers, tuples and what JSON lacks replaced."""
+    """Convert *value* to JSON types, recursively. NaN becomes None, and infinity becomes a string."""
     if type(value) in AS_THEY_ARE or (type(value) is float and math.isfinite(value)):
         return value
     if isinstance(value, Mapping):
-        return {str(key): plain(item) for key, item in value.items()}
+        return {str(key): plain(child) for key, child in value.items()}
     if isinstance(value, list | tuple):
-        return [plain(item) for item in value]
+        return [plain(child) for child in value]
     if hasattr(value, "tolist"):  # a numpy scalar or array
         return plain(value.tolist())
     if isinstance(value, float) and not math.isfinite(value):
@@ -80,15 +80,16 @@ def table_document(table: Table) -> dict[str, Any]:
 
 
 def csv_text(columns: Mapping[str, Sequence[Any]]) -> str:
-    """The *columns* of a table as CSV: one row per observation, base units, an empty field for what does not exist."""
+    """Format the *columns* of a table as CSV, with an empty field for None and NaN."""
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
-    writer.writerow(map(_field, columns))  # some have names of the input
+    writer.writerow(map(_field, columns))  # column names can come from the input
     writer.writerows(zip(*(map(_field, values) for values in columns.values()), strict=True))
     return text.getvalue()
 
 
 def _field(value: Any) -> Any:
+    """Convert *value* to a CSV field. Text that a spreadsheet would run as a formula gets a leading quote."""
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, str):

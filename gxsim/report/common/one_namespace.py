@@ -1,57 +1,68 @@
-"""The rows of one namespace, in grids and in the tables of a document."""
+"""Filter grids, JSON tables and sentences by namespace, for the option ``-n``."""
 
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import compress
 from typing import Any
 
 from gxsim.report.text.grid import Grid
 from gxsim.simulation.results.scope import Scope
 
 _NAMED = re.compile(r"(?<![\w./-])([a-z0-9-]+)/(?=[\w*])")
-_SUBJECT = re.compile(r"(?:[A-Za-z]+ )?([a-z0-9-]+)/[\w./:*-]+")  # a text that is an object, with or without its kind
+_SUBJECT = re.compile(r"(?:[A-Za-z]+ )?([a-z0-9-]+)/[\w./:*-]+")  # namespace/name, optionally after a kind
 
 
 def is_only_of_others(sentence: str, scope: Scope, namespaces: Collection[str]) -> bool:
-    """Whether *sentence* names objects in *namespaces*, groups, paths or channels, and none that counts in *scope*."""
-    counts = [scope.namespace in ("", namespace) for namespace in _NAMED.findall(sentence) if namespace in namespaces]
+    """Return True if *sentence* mentions objects, groups, paths or channels, and all are outside *scope*.
+
+    *namespaces* are those of the cluster. They distinguish ``namespace/name`` from other text with a slash.
+    """
+    in_scope = [scope.namespace in ("", namespace) for namespace in _NAMED.findall(sentence) if namespace in namespaces]
     words = set(re.findall(r"[\w./-]*\w", sentence))
-    counts += [scope.has(name, kind) for kind, name in scope.parts if name in words]
-    return bool(counts) and not any(counts)
+    in_scope += [scope.has(name, kind) for kind, name in scope.parts if name in words]
+    return bool(in_scope) and not any(in_scope)
 
 
 @dataclass(frozen=True, slots=True)
 class NamespaceFilter:
-    """Leaves out the rows about objects of *others*, unless they name one of the *namespace*, too.
+    """Drops the rows about objects in the namespaces ``others``, unless they also mention ``namespace``.
 
-    A row is about an object if one of its first two texts is nothing but that; rows about nodes or the cluster stay.
-    So do all rows of the grids and tables that are named in *whole*.
+    A row is about an object if one of its first two text cells is that object's name. Rows about nodes or the cluster
+    are kept. The grids and tables named in ``unfiltered_tables`` are exempt.
     """
 
     namespace: str
     others: Collection[str]
     whole: Collection[str] = ()
-    other_names: Collection[str] = ()  # of the groups, paths and channels of *others*
+    other_names: Collection[str] = ()  # groups, paths and channels in ``others``
 
     def grid(self, grid: Grid) -> Grid:
-        """*grid* with the rows that stay."""
+        """Return *grid* without the rows of other namespaces."""
         if grid.name in self.whole:
             return grid
         return replace(grid, rows=tuple(cells for cells in grid.rows if self._stays(cell.text for cell in cells)))
 
     def table(self, table: Mapping[str, Any]) -> dict[str, Any]:
-        """A *table* of a document with the rows that stay."""
+        """Return a JSON *table* without the rows of other namespaces."""
         columns = table["columns"]
-        stay = [self._stays(values) for values in zip(*columns.values(), strict=True)]
         if "namespace" in columns:
-            stay = [namespace not in self.others for namespace in columns["namespace"]]
-        kept = {name: [v for v, stays in zip(values, stay, strict=True) if stays] for name, values in columns.items()}
-        return {**table, "rows": sum(stay), "columns": kept}
+            keep = [namespace not in self.others for namespace in columns["namespace"]]
+        else:
+            keep = [self._stays(values) for values in zip(*columns.values(), strict=True)]
+        kept_columns = {name: list(compress(values, keep)) for name, values in columns.items()}
+        return {**table, "rows": sum(keep), "columns": kept_columns}
 
     def _stays(self, values: Iterable[Any]) -> bool:
         texts: Sequence[str] = [value for value in values if isinstance(value, str)]
-        subjects = (match[1] for text in texts[:2] if (match := _SUBJECT.fullmatch(text)))
-        is_of_other = any(subject in self.others for subject in subjects) or any(t in self.others for t in texts[:1])
-        names = [text.rpartition(" ")[2] for text in texts[:1]]  # without the kind; an organisation is channel/name
-        is_of_other |= any(not {name, name.partition("/")[0]}.isdisjoint(self.other_names) for name in names)
-        return not is_of_other or any(self.namespace in _NAMED.findall(text) for text in texts)
+        if not texts:
+            return True
+        namespaces = [match[1] for text in texts[:2] if (match := _SUBJECT.fullmatch(text))]
+        name = texts[0].rpartition(" ")[2]  # without the kind
+        channel = name.partition("/")[0]  # an organisation is written as channel/name
+        is_foreign = (
+            any(namespace in self.others for namespace in (*namespaces, texts[0]))
+            or name in self.other_names
+            or channel in self.other_names
+        )
+        return not is_foreign or any(self.namespace in _NAMED.findall(text) for text in texts)

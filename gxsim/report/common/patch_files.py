@@ -1,4 +1,4 @@
-"""Advised patches as YAML files, each headed by the kubectl command that applies it."""
+"""Write suggested patches as YAML files, each headed by the kubectl command that applies it."""
 
 import json
 import os

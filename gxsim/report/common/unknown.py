@@ -7,7 +7,6 @@ from gxsim.kube.state.usage import UsageCoverage
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.metrics import TAKE_USAGE
 from gxsim.report.text.grid import Cell
-from gxsim.simulation.results.nodes import GIVE_DISK_SIZE
 from gxsim.util.units import counted, human_bytes, listed
 
 UNKNOWN_CELL = Cell(UNKNOWN, "quiet")
@@ -31,11 +30,6 @@ def disk_cell(size_bytes: int | None) -> Cell:
     if size_bytes is None:
         return UNKNOWN_CELL
     return Cell(human_bytes(size_bytes), "warn" if size_bytes < 0 else "")
-
-
-def disk_note(sizes_bytes: Iterable[int | None]) -> str:
-    """Return a sentence to append that says how to supply disk sizes, if any of *sizes_bytes* is unknown."""
-    return f" Disk size is unknown: {GIVE_DISK_SIZE}." if None in sizes_bytes else ""
 
 
 def groups_note(groups: Iterable[str]) -> str:

@@ -73,13 +73,13 @@ class Answer:
         The input, and which of its assumed values (``ABOUT_OUTAGES``, ...) this answer depends on.
     reports_baseline
         The answer itself covers what is already Pending or down, so that needs no caveat.
-    is_of_namespace
+    is_namespace_filtered
         The command has applied ``-n`` itself. Otherwise the rows of other namespaces are filtered out.
-    of_all_namespaces
+    cluster_wide_parts
         Names the parts that stay cluster-wide, if the verdict follows ``-n``.
     other_names
         Consensus groups, paths and channels whose rows ``-n`` filters out.
-    has_own_rows, whole_tables
+    has_own_rows, unfiltered_tables
         Exempt all tables, or the named ones, from filtering by ``-n``.
     new_namespaces
         Valid values of ``-n`` that ``beginning`` does not know.
@@ -87,7 +87,7 @@ class Answer:
 
     verdict: Verdict | None = None
     status: str = ""
-    headline: str
+    headline: str = ""
     table: Grid | None = None
     facts: Sequence[str] = ()
     fixes: Sequence[Fix] = ()

@@ -1,1 +1,1 @@
-"""Text and figures for ``lose``, ``survive``, ``drain`` and backtests."""
+"""Tables and figures for ``lose``, ``survive`` and ``drain``. Start with ``lose``, which ranks the outages."""

@@ -60,7 +60,7 @@ SHORT_CAUSES = {
     ReasonCode.API_SERVER_REJECTS: "the API server rejects new {kind}",
     ReasonCode.RELIES_ON_CACHED_IMAGE: "relies on a cached image",
 }
-# Why no node fits, most telling first: a node that only lacks capacity would otherwise take the pod.
+# Why no node fits, most useful first: a node that only lacks capacity would otherwise take the pod.
 SHORT_MISFITS = {
     ReasonCode.NODES_LACK_RESOURCES: "insufficient {object}",
     ReasonCode.NODES_AT_POD_LIMIT: "too many pods",

@@ -51,7 +51,9 @@ def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True)
 
     Examples
     --------
-    >>> gxsim.write(gxsim.run("gx/node-loss"), "out/node-loss")  # doctest: +SKIP
+    >>> paths = gxsim.write(gxsim.run("shop.yaml"), "out", page=False)
+    >>> [path.name for path in paths if path.suffix == ".json"]
+    ['result.json']
     """
     if isinstance(result, Result):
         return _write_run(result, folder, page=page)

@@ -53,6 +53,11 @@ def write_openmetrics(result: Result, path: str | Path, *, match: str | Sequence
     match
         Series selectors such as ``{job="kubelet"}``. By default, all series are written.
 
+    Returns
+    -------
+    Export
+        The path, the number of series and samples, and the time range.
+
     Raises
     ------
     ScenarioError
@@ -60,7 +65,9 @@ def write_openmetrics(result: Result, path: str | Path, *, match: str | Sequence
 
     Examples
     --------
-    >>> gxsim.write_openmetrics(gxsim.run("gx/node-loss"), "series.om", match="up")  # doctest: +SKIP
+    >>> export = gxsim.write_openmetrics(gxsim.run("shop.yaml"), "series.om", match="kube_node_info")
+    >>> export.series  # one per node
+    3
     """
     path, match = Path(path), ([match] if isinstance(match, str) else match)
     check_export(result.case, path, match)

@@ -134,9 +134,16 @@ def figure(result: Result, title: str = "") -> ShownFigure:
     title
         Text above the charts.
 
+    Returns
+    -------
+    matplotlib.figure.Figure
+
     Examples
     --------
-    >>> gxsim.figure(gxsim.run("gx/node-loss")).savefig("node-loss.png")  # doctest: +SKIP
+    >>> overview = gxsim.figure(gxsim.run("shop.yaml"), title="Baseline")
+    >>> overview.texts[0].get_text()
+    'Baseline'
+    >>> overview.savefig("overview.png")
     """
     from gxsim.report.charts.notebook import ShownFigure
 

@@ -55,7 +55,10 @@ class Impact:
 
     @property
     def ongoing(self) -> list[Effect]:
-        """What is down from start to end in a snapshot with NotReady nodes. As in ``lose``, that is an incident."""
+        """The outages that last the whole run in a snapshot with NotReady nodes.
+
+        As in ``lose``, they are an incident.
+        """
         if all(node.ready for node in self.result.case.cluster.nodes):
             return []
         down = (effect for effect in self.effects if effect.is_baseline and effect.topic in ONGOING_TOPICS)

@@ -20,7 +20,7 @@ RESOURCES = ("cpu_milli", "memory_bytes")
 LOAD_COLUMNS = (
     "pods_running",
     "volumes_bytes",
-    *(f"{kind}_{of}" for kind in ("requests", "limits") for of in RESOURCES),
+    *(f"{kind}_{resource}" for kind in ("requests", "limits") for resource in RESOURCES),
 )
 
 
@@ -32,7 +32,7 @@ class RankedNodes(NamedTuple):
 
     @property
     def shown(self) -> list[str]:
-        """All nodes of a small cluster. Otherwise those that change, or the fullest if none does."""
+        """The nodes to display: all in a small cluster, otherwise those that change, or the fullest if none does."""
         return self.names if len(self.names) <= MAX_NODES else self.names[: min(self.changed or MAX_NODES, MAX_NODES)]
 
 

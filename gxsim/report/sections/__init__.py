@@ -1,1 +1,1 @@
-"""Report sections used by several commands, one module per subject."""
+"""Report sections that several commands use, one independent module per subject."""

@@ -8,6 +8,7 @@ from typing import Any
 
 from gxsim.model.k8s.export_command import EXPORTED_KINDS
 from gxsim.model.k8s.snapshot_header import FORBIDDEN, LIST_FAILED, Origin
+from gxsim.report.text.formatting import plural
 from gxsim.util.units import counted
 
 MARKUP = str.maketrans("", "", "`*")
@@ -18,7 +19,7 @@ SKIP_HEADINGS = {FORBIDDEN: "Skipped (forbidden):", LIST_FAILED: "Skipped (listi
 
 def format_redactions(count: int) -> str:
     """Say how many credentials were redacted, and that others may remain."""
-    noun = "credential" if count == 1 else "credentials"
+    noun = plural(count, "credential", "credentials")
     return f"Redacted {count} {noun} (best effort). To share a snapshot, use --anonymise."
 
 

@@ -1,4 +1,4 @@
-"""How wide the columns of a table are, by measuring its cells, and where a cell breaks."""
+"""Measure the cells of a table, divide the terminal's width among its columns, and wrap the cells."""
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
@@ -7,14 +7,14 @@ from itertools import product
 
 from gxsim.report.text.wrapping import name_parts, width_of
 
-GAPS = (3, 2)  # between columns, the one that is preferred first
-COMFORTABLE = 24  # characters, at which a sentence can still be read down a column
-SHORT_NAME = 14  # characters of a name that never breaks
+GAPS = (3, 2)  # spaces between columns, preferred first
+COMFORTABLE = 24  # the narrowest column in which sentences are easy to read
+SHORT_NAME = 14  # names up to this length are never wrapped
 _WORD = re.compile(r"\S+(?:(?<=\d) [a-zA-Z%]{1,3}\b\S*)? *")  # a number keeps its unit
 
 
 class MeasuredColumn:
-    """The widths that a column with this *title* and these *texts* can have; a *numeric* cell never breaks."""
+    """The widths that a column can have. ``natural`` needs no wrapping, and *numeric* cells never wrap."""
 
     def __init__(self, title: str, texts: Iterable[str], *, numeric: bool):
         self.title, self.numeric, self._texts = title, numeric, set(texts)
@@ -27,7 +27,8 @@ class MeasuredColumn:
         """The width below which a word would be cut."""
         texts = [self.title] if self.numeric else [self.title, *self._texts]
         pieces = {piece.rstrip() for text in texts for piece in _pieces(text, SHORT_NAME)}
-        return min(self.natural, max(1, self._longest * self.numeric, *map(width_of, pieces)))
+        longest_number = self._longest if self.numeric else 0
+        return min(self.natural, max(1, longest_number, *map(width_of, pieces)))
 
     @property
     def comfortable(self) -> int:
@@ -36,31 +37,36 @@ class MeasuredColumn:
 
 
 def fits_well(columns: Sequence[MeasuredColumn], width: int) -> bool:
-    """Whether *columns* are easy to read in so many characters."""
-    room = width - GAPS[-1] * (len(columns) - 1)
-    return sum(column.natural for column in columns) <= room or sum(column.comfortable for column in columns) <= room
+    """Return True if *columns* fit into *width* characters unwrapped, or wrapped to a readable width."""
+    available = width - GAPS[-1] * (len(columns) - 1)
+    return (
+        sum(column.natural for column in columns) <= available
+        or sum(column.comfortable for column in columns) <= available
+    )
 
 
 def shared_width(columns: Sequence[MeasuredColumn], width: int) -> tuple[list[int], int] | None:
-    """The widths of *columns* and the gap between them; None where *width* characters would cut a word.
+    """Divide *width* among *columns*. Return their widths and the gap, or None if a word would be cut.
 
-    The widest columns give way first.
+    The widest columns shrink first.
     """
-    naturals = [column.natural for column in columns]
+    natural_widths = [column.natural for column in columns]
     with_unbroken_titles = [max(column.natural, width_of(column.title)) for column in columns]
-    for widths, gap in product((with_unbroken_titles, naturals), GAPS):
+    for widths, gap in product((with_unbroken_titles, natural_widths), GAPS):
         if sum(widths) + gap * (len(columns) - 1) <= width:
             return widths, gap
-    room = width - GAPS[-1] * (len(columns) - 1)
-    for most in range(min(max(naturals), width), 0, -1):
-        widths = [one.least if one.numeric else max(one.least, min(one.natural, most)) for one in columns]
-        if sum(widths) <= room:
+    available = width - GAPS[-1] * (len(columns) - 1)
+    for max_width in range(min(max(natural_widths), width), 0, -1):
+        widths = [
+            column.least if column.numeric else max(column.least, min(column.natural, max_width)) for column in columns
+        ]
+        if sum(widths) <= available:
             return widths, GAPS[-1]
     return None
 
 
 def folded(text: str, width: int) -> list[str]:
-    """The lines of *text* within *width*; only a word that is longer than that is cut."""
+    """Wrap the *text* of a cell into lines of at most *width*. Only a word that is longer than a line is cut."""
     if width_of(text) <= width:
         return [text]
     lines = [""]
@@ -84,12 +90,12 @@ def _chop(word: str, width: int) -> list[str]:
 
 
 def _pieces(text: str, width: int) -> Iterator[str]:
-    """The words of *text* with the spaces after them; those beyond *width* in parts that end in a slash or hyphen."""
+    """Yield the words of *text* with their trailing spaces. Split those over *width* after slashes and hyphens."""
     for word in _WORD.findall(text):
         yield from [word] if width_of(word.rstrip()) <= width else name_parts(word)
 
 
 def padded(text: str, width: int, *, numeric: bool) -> str:
-    """*text* filled up to *width*, a number from the left."""
+    """Pad *text* with spaces to *width*. Numbers are aligned right."""
     space = " " * (width - width_of(text))
     return space + text if numeric else text + space

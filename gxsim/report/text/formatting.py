@@ -1,4 +1,4 @@
-"""Times, amounts and counts as text."""
+"""Format times, durations, percentages and counts."""
 
 import math
 from collections.abc import Collection
@@ -12,7 +12,10 @@ DAY_S = 86_400
 
 
 def time_of_day(time_s: float | None, start_s: float) -> str:
-    """A moment of a run that starts at *start_s*: ``09:05:50``, ``03:00:00 +1d``; a dash for one that never came."""
+    """Format *time_s* into a run as a clock time: ``09:05:50``, ``03:00:00 +1d``, or a dash for None.
+
+    *start_s* is the start of the run in seconds after midnight.
+    """
     if time_s is None:
         return "–"
     day, second = divmod(round(start_s + time_s), DAY_S)
@@ -20,7 +23,7 @@ def time_of_day(time_s: float | None, start_s: float) -> str:
 
 
 def duration(seconds: float | None) -> str:
-    """A duration, or a dash where there is none."""
+    """Format *seconds* as a duration, or as a dash for None."""
     return "–" if seconds is None else human_duration(seconds)
 
 
@@ -58,10 +61,7 @@ def plural(count: int, singular: str, several: str) -> str:
 
 
 def latency(seconds: float | None) -> str:
-    """Milliseconds in three figures, what an operator compares with a ping: ``92.5ms``; ``never`` for infinity.
-
-    From a second on it is seconds: ``3s``.
-    """
+    """Format a latency to three significant digits: ``92.5ms``, ``3s``, or ``never`` for infinity."""
     if seconds is None:
         return UNKNOWN
     if seconds == float("inf"):
@@ -72,5 +72,5 @@ def latency(seconds: float | None) -> str:
 
 
 def percent(share: float) -> str:
-    """A share in percent without digits that say nothing: ``45%``, ``0.4%``."""
+    """Format a value from 0 to 100, with a decimal only below 1%: ``45%``, ``0.4%``."""
     return f"{share:.1f}%" if 0 < share < 0.95 else f"{share:.0f}%"

@@ -1,4 +1,4 @@
-"""A table as the terminal, the page and markdown show it: cells of text, with a tone where one is good or bad news."""
+"""The table that reports build and that the terminal, HTML and Markdown renderers display."""
 
 from dataclasses import dataclass, replace
 from typing import Literal, NamedTuple
@@ -6,47 +6,54 @@ from typing import Literal, NamedTuple
 from gxsim.model.base.table import Column, TableSchema
 
 Tone = Literal["", "good", "warn", "bad", "quiet"]
-EMPTY = ("", "–")  # what a cell without a value says
+EMPTY = ("", "–")  # the texts of a cell without a value
 
 
 class Cell(NamedTuple):
-    """What a cell says, and whether that is good news."""
+    """The text of a table cell, and the tone that determines its colour."""
 
     text: str
     tone: Tone = ""
 
 
 class Heading(NamedTuple):
-    """The title of a column. A table narrower than ``least_width`` characters leaves it out if it lacks room.
+    """The title of a column and how to display the column.
 
-    ``meaning`` is what the legend says of the column, wherever that is shown.
+    The column may be hidden in a terminal narrower than ``min_terminal_width``, if the table does not fit. ``meaning``
+    explains the column in the legend.
     """
 
     title: str
     numeric: bool = False
     least_width: int = 0
     meaning: str = ""
-    stays: bool = False  # a column even where all rows have the same figure
+    stays: bool = False  # show the column even if all rows have the same value
 
 
-def heading(column: Column, least_width: int = 0, *, meaning: str = "") -> Heading:
-    """The heading of a *column* of a table, with the title that the table declares."""
-    return Heading(column.title or column.name, column.type in (int, float), least_width, meaning)
+def heading(column: Column, min_terminal_width: int = 0, *, meaning: str = "") -> Heading:
+    """Build the heading for a *column* of a result table, with the title that its schema declares."""
+    return Heading(column.title or column.name, column.type in (int, float), min_terminal_width, meaning)
 
 
 def headings(schema: TableSchema, *names: str) -> tuple[Heading, ...]:
-    """The headings of the columns *names* of a table."""
+    """Build the headings for the columns *names* of a result table."""
     return tuple(heading(schema[name]) for name in names)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Grid:
-    """One section: the title, what to know before reading, and rows of cells; worst news stands first.
+    """A titled table of text cells, with the worst rows first.
 
-    ``name`` is that of the result's table with the figures behind it. ``note`` has the verdict, if there is one,
-    ``missing`` the lines on what the input lacks for it, ``legend`` how to read it beside the meanings of its columns.
-    ``narrow`` says the same in fewer columns, for a terminal in which these do not fit. In one of fewer
-    characters than ``records_below``, each row is a record.
+    Attributes
+    ----------
+    name
+        Name of the result table that holds the underlying values.
+    note, missing, legend
+        Text above the table: the verdict, what the input lacks, and how to read the table.
+    narrow
+        An alternative with fewer columns, for terminals in which this one does not fit.
+    records_below
+        In a terminal narrower than this, each row is printed as a block of ``title: value`` lines.
     """
 
     name: str
@@ -61,13 +68,13 @@ class Grid:
 
     @property
     def whole_legend(self) -> str:
-        """What the columns mean, then the ``legend``."""
+        """The meanings of the columns, followed by ``legend``."""
         meanings = (f"{column.title}: {column.meaning}." for column in self.columns if column.meaning)
         return " ".join([*meanings, self.legend]).strip()
 
     @property
     def paragraphs(self) -> list[str]:
-        """What stands between title and table: one paragraph, unless something is missing."""
+        """The text between the title and the table. It is a single paragraph unless input is missing."""
         if self.missing:
             return [text for text in (self.note, *self.missing, self.whole_legend) if text]
         text = f"{self.note} {self.whole_legend}".strip()
@@ -75,29 +82,29 @@ class Grid:
 
 
 def row(*values: str | Cell) -> tuple[Cell, ...]:
-    """A row from plain text and cells."""
+    """Build a row, turning plain strings into cells without a tone."""
     return tuple(value if isinstance(value, Cell) else Cell(value) for value in values)
 
 
 def telling(grid: Grid) -> Grid:
-    """*grid* without the columns that are empty, or equal in several rows; the legend says once what those hold.
+    """Drop the columns that are empty or have the same value in every row, and put those values in the legend.
 
-    The first column stays, and so do all where no other one would.
+    The first column is always kept. If it would be the only one left, *grid* is returned unchanged.
     """
-    same = {
-        place: cells[0].text
-        for place, cells in enumerate(zip(*grid.rows, strict=True))
-        if place and all(cell.text == cells[0].text for cell in cells)
-        if cells[0].text in EMPTY or len(cells) > 1
-    }
-    same = {place: text for place, text in same.items() if text in EMPTY or not grid.columns[place].stays}
-    kept = [place for place in range(len(grid.columns)) if place not in same]
-    if not same or len(kept) == 1:
+    constant: dict[int, str] = {}
+    for index, cells in enumerate(zip(*grid.rows, strict=True)):
+        text = cells[0].text
+        if index == 0 or any(cell.text != text for cell in cells):
+            continue
+        if text in EMPTY or (len(cells) > 1 and not grid.columns[index].stays):
+            constant[index] = text
+    kept = [index for index in range(len(grid.columns)) if index not in constant]
+    if not constant or len(kept) == 1:
         return grid
-    values = [f"{grid.columns[place].title}: {text}" for place, text in same.items() if text not in EMPTY]
+    values = [f"{grid.columns[index].title}: {text}" for index, text in constant.items() if text not in EMPTY]
     return replace(
         grid,
         legend=f"{grid.legend} In every row: {'; '.join(values).rstrip('.')}.".strip() if values else grid.legend,
-        columns=tuple(grid.columns[place] for place in kept),
-        rows=tuple(tuple(cells[place] for place in kept) for cells in grid.rows),
+        columns=tuple(grid.columns[index] for index in kept),
+        rows=tuple(tuple(cells[index] for index in kept) for cells in grid.rows),
     )

@@ -1,4 +1,4 @@
-"""A Grid as GitHub's markdown, for a comment on a change."""
+"""Render a Grid as GitHub Flavored Markdown, for pull request comments."""
 
 import re
 from collections.abc import Sequence
@@ -9,12 +9,12 @@ from gxsim.report.text.printable import printable
 SIGNS = {"bad": "❌ ", "warn": "⚠️ "}
 
 
-# What GitHub reads as markup, a dollar sign as a formula; an underscore only at the edge of a word.
+# Characters that GitHub reads as markup. A dollar sign starts a formula; an underscore counts only at a word's edge.
 MARKUP = re.compile(r"[\\`*\[<|~$]|(?<![^\W_])_|_(?![^\W_])|&(?=#?\w+;)")
 
 
 def markdown(grid: Grid) -> str:
-    """Heading, note and table; what is bad news carries a sign, as colours do not survive."""
+    """Render *grid* with its title and notes."""
     lines = [f"### {escaped(grid.title)}"]
     for text in grid.paragraphs:
         lines += ["", escaped(text)]
@@ -30,7 +30,7 @@ def table_markdown(grid: Grid) -> str:
 
 
 def escaped(text: str) -> str:
-    """*text* in one line that markdown shows as it is."""
+    """Escape *text* so that Markdown shows it literally, on one line."""
     return MARKUP.sub(r"\\\g<0>", printable(" ".join(text.splitlines())))
 
 

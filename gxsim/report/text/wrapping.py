@@ -1,4 +1,4 @@
-"""Where a sentence breaks: between words, within a long name after ``/`` or ``-``, and never within a command."""
+"""Wrap sentences between words, or after ``/`` or ``-`` in a long name. Commands are never wrapped."""
 
 import re
 from collections.abc import Iterator
@@ -13,12 +13,12 @@ _ARGUMENT = r"""(?:'[^']*'|"[^"]*"|\S)++"""
 # A command ends with the punctuation of the sentence around it, or before a word of that sentence.
 _COMMAND = rf"\(?(?:gxsim (?:{_VERBS})\b|kubectl [a-z-]+)\S*(?:(?<![,;:.)]) (?!(?:{_PROSE})\b(?![/=-])){_ARGUMENT})*"
 _PIECE = re.compile(rf"(?:(?P<command>{_COMMAND})|\S+) *| +")
-_PART = re.compile(r".+?(?:[/-]+(?=\S)|$)")  # of a long name
-_CONTINUED = re.compile(r" +--?[a-z].*|.* \\")  # one of several lines of a command
+_PART = re.compile(r".+?(?:[/-]+(?=\S)|$)")  # one segment of a long name
+_CONTINUED = re.compile(r" +--?[a-z].*|.* \\")  # a line of a multi-line command
 
 
 def wrapped(text: str, width: int) -> list[str]:
-    """The lines of *text*; only a command, or a part of a name, that is longer than *width* goes beyond it."""
+    """Wrap *text* into lines of *width*. Only a command or an unbreakable part of a name can be longer."""
     if width_of(text) <= width or _CONTINUED.fullmatch(text):
         return [text]
     lines = [""]
@@ -30,30 +30,33 @@ def wrapped(text: str, width: int) -> list[str]:
 
 
 def is_command(text: str) -> bool:
-    """Whether *text* is a command and nothing else."""
+    """Return True if *text* consists of one gxsim or kubectl command."""
     return re.fullmatch(_COMMAND, text) is not None
 
 
 def commands_in(text: str) -> list[str]:
-    """The commands that *text* has, without the punctuation after them."""
+    """Return the gxsim and kubectl commands in *text*, without trailing punctuation."""
     return [piece["command"].rstrip(",;.") for piece in _PIECE.finditer(text) if piece["command"]]
 
 
 def name_parts(name: str) -> list[str]:
-    """*name* in parts of which all but the last end in a slash or hyphen."""
+    """Split *name* after each run of slashes and hyphens."""
     return _PART.findall(name)
 
 
 def width_of(text: str) -> int:
-    """The columns that *text* takes in a terminal."""
+    """Return the number of terminal columns that *text* occupies."""
     if text.isascii():
         return len(text)
-    return sum(0 if combining(char) else 2 if east_asian_width(char) in "WF" else 1 for char in text)
+    return sum(2 if east_asian_width(char) in "WF" else 1 for char in text if not combining(char))
 
 
 def _pieces(text: str, width: int) -> Iterator[str]:
-    """What stays in one line, with the spaces after it."""
+    """Yield the parts of *text* that must not be broken, each with its trailing spaces."""
     indent = len(text) - len(text.lstrip())
     for piece in _PIECE.finditer(text):
-        room = width - indent * (piece.start() == indent)
-        yield from [piece[0]] if piece["command"] or width_of(piece[0].rstrip()) <= room else name_parts(piece[0])
+        available = width - indent if piece.start() == indent else width
+        if piece["command"] or width_of(piece[0].rstrip()) <= available:
+            yield piece[0]
+        else:
+            yield from name_parts(piece[0])
