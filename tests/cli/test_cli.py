@@ -1,4 +1,4 @@
-"""The command line: what it prints, what it writes, how it ends."""
+"""Output, written files and exit codes of the command line."""
 
 import errno
 import importlib

@@ -1,4 +1,4 @@
-"""The verbs of plans: tables that fit 100 columns, each with a JSON twin, and exit codes."""
+"""The capacity planning commands: table width, JSON output and exit codes."""
 
 import json
 from contextlib import redirect_stdout

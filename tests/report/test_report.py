@@ -1,4 +1,4 @@
-"""The report: words, tables for people, pictures, files."""
+"""Text, tables, figures and files of the report of a run."""
 
 import io
 import json

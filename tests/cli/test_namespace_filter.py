@@ -1,4 +1,4 @@
-"""``-n`` has one meaning: the whole cluster is simulated, and the answer is about one namespace and what is in none."""
+"""With ``-n``, the whole cluster is simulated, and the output covers one namespace and cluster-scoped objects."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""Names are data: whatever a scenario, path or group is called, no terminal, browser or plot obeys it."""
+"""Control characters in the names of scenarios, paths and groups never reach a terminal, browser or plot."""
 
 import csv
 import json

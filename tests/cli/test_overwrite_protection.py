@@ -1,4 +1,4 @@
-"""No command writes over what it reads, or over a file that is not of the kind that it writes."""
+"""No command overwrites its input, or a file of another type than the one it writes."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""What answers make of needs: across cuts, by names of the cluster, in init containers, and after a loss."""
+"""Dependencies in reports: across partitions, by cluster DNS names, in init containers, and after a node failure."""
 
 import re
 from pathlib import Path
