@@ -139,7 +139,7 @@ def test_a_loss_over_time_has_its_moments_and_the_outage_of_the_table(shop: Any)
 
 def test_headroom_names_the_worst_loss_and_does_not_draw_unknown_usage(shop: Any) -> None:
     picture = draw_picture(shop.headroom("shop/web").answer, PAPERS["notebook"])
-    assert {"8, limited by CPU", "4 (any), limited by CPU", "by usage", "unknown"} <= {*texts(picture)}
+    assert {"8, limited by CPU", "4 (any failure), limited by CPU", "by usage", "unknown"} <= {*texts(picture)}
     assert not any(area.hatched for area in picture.areas)
 
 
@@ -209,7 +209,7 @@ def test_the_loss_of_the_control_plane_does_not_hide_the_capacity(shop: Any) -> 
         row | lost if (row["situation"], row["counting"]) == ("n-1", "requests") else row for row in answer.fits.rows()
     )
     lines = drawn(replace(answer, fits=answer.fits.schema.table(rows)))
-    assert "4 (any other)" in lines
+    assert "4 (any other failure)" in lines
     assert any("n0" in line and "control plane" in line for line in lines)
 
 

@@ -8,7 +8,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.edits.placement_diff import Difference
 from gxsim.analysis.headroom.quality import FIGURES
 from gxsim.analysis.review.diff import Review
-from gxsim.analysis.review.findings import ERROR, FINDINGS, NO_ENDPOINT, NOT_READY
+from gxsim.analysis.review.findings import ERROR, FINDINGS, NO_ENDPOINT, NOT_READY, Finding
 from gxsim.analysis.whatif.whatif import WhatIf
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.fit_error import Constraint
@@ -30,7 +30,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
 from gxsim.report.common.view import Answer, Fix
 from gxsim.report.terminal import DEFAULT_WIDTH
-from gxsim.report.text.formatting import approximate_range, counted, listed, plural
+from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, duration, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.dependencies.build import DNS_SERVICES
 
@@ -63,7 +63,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         verdict=review.verdict,
         status="UNSAFE" if review.verdict.is_error and review.verdict is not Verdict.DATA_LOSS else "",
         headline=_headline(result, review, difference, namespace),
-        table=_summary_grid(review) if has_findings else next(iter(moves_grids(difference)), None),
+        table=_summary_grid(review, difference) if has_findings else next(iter(moves_grids(difference)), None),
         facts=[
             *_cause_facts(difference),
             *_outage_facts(difference),
@@ -123,7 +123,7 @@ def _services_phrase(services: Sequence[str]) -> str:
     return join_names(services, 40) if len(services) == 1 else counted(len(services), "Service")
 
 
-def _summary_grid(review: Review) -> Grid:
+def _summary_grid(review: Review, difference: Difference) -> Grid:
     """Tabulate the findings, worst first. Many of the same rule and effect share the row of the worst."""
     groups = defaultdict(list)
     for finding in review.all_findings:
@@ -133,13 +133,22 @@ def _summary_grid(review: Review) -> Grid:
     for (severity, rule, _), findings in groups.items():
         others = f" (+{len(findings) - 1} more)" if len(findings) > MAX_SIMILAR_FINDINGS else ""
         for finding in findings[:1] if others else findings:
-            brief = finding.summary.replace(
-                f"{namespace_in(finding.object)}/{name_in(finding.object)}", name_in(finding.object)
-            )
-            text = first_that_fits(finding.summary + others, brief + others, max_length=width)
+            summary = _rounded_summary(finding, difference)
+            name = name_in(finding.object)
+            brief = summary.replace(f"{namespace_in(finding.object)}/{name}", name)
+            text = first_that_fits(summary + others, brief + others, max_length=width)
             rows.append(row(LEVELS[severity], rule, text))
     columns = (Heading("Level"), Heading("Rule"), Heading("Finding"))
     return Grid(name=FINDINGS.name, title="Findings", columns=columns, rows=tuple(rows))
+
+
+def _rounded_summary(finding: Finding, difference: Difference) -> str:
+    """Return the summary of *finding*, with the downtime of its Service rounded."""
+    summary = finding.summary
+    for outage in (*difference.drain_gaps.rows(), *difference.interrupted_services.rows()):
+        if outage["service"] == finding.object and (downtime_s := outage["none_s"]):
+            summary = summary.replace(f" {duration(downtime_s)} ", f" {approximate_duration(downtime_s)} ")
+    return summary
 
 
 def _cause_facts(difference: Difference) -> Iterator[str]:

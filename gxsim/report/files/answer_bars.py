@@ -68,10 +68,13 @@ def _fit_rows(fit: Mapping[str, Any], situation: str, measures: list[str]) -> It
 def _capacity_text(capacity: Capacity, fit: Mapping[str, Any]) -> str:
     text = f"at least {capacity.count}" if capacity.is_lower_bound else str(capacity.count)
     if nodes := capacity.failed_nodes:
-        scope = " other" if stops_scheduling(fit) else ""
-        if fit["losses_asked"] < fit["losses"]:
-            scope += f" of the {fit['losses_asked']} largest"
-        text += f" (any{scope})" if nodes == "any" else f" (worst{scope}: {_short(nodes)})"
+        scope = f" of the {fit['losses_asked']} largest" if fit["losses_asked"] < fit["losses"] else ""
+        if nodes == "any":
+            failure = "any other failure" if stops_scheduling(fit) else "any failure"
+            text += f" ({failure}{scope})"
+        else:
+            failure = "next worst failure" if stops_scheduling(fit) else "worst failure"
+            text += f" ({failure}{scope}: {_short(nodes)})"
     if capacity.limit and not capacity.is_lower_bound:
         text += f", limited by {capacity.limit.rstrip('.')}"
     return text

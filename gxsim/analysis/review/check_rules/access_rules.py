@@ -244,9 +244,9 @@ def unknown_access(inspection: Inspection) -> Iterator[str]:
     """Yield a sentence for each gap in the input that could hide permissions or escalation paths."""
     permissions, paths = inspection.permissions, inspection.escalation.paths
     if permissions.missing:
-        yield "RBAC is unchecked (not in the snapshot)"
+        yield "RBAC was not checked (not in the snapshot)"
     elif all(binding.source == BUILT_IN for binding in permissions.bindings):
-        yield "RBAC is unchecked (no bindings in the input)"
+        yield "RBAC was not checked (no bindings in the input)"
     elif roles := sorted({binding.role for binding in permissions.bindings if _lacks_role(inspection, binding)}):
         yield f"The permissions of {listed(roles, 2)} are unknown (not in the input)"
     if accounts := _assumed_tokens(inspection):
@@ -259,7 +259,7 @@ def unknown_access(inspection: Inspection) -> Iterator[str]:
     unplaced += [] if inspection.cluster.nodes else inspection.escalation.reaching_any_node()
     if names := [*dict.fromkeys(group.name for group in unplaced if not (group.is_shipped or group.workload in paths))]:
         why = "no eligible node" if inspection.cluster.nodes else "no nodes in the input"
-        yield f"Escalation through the host access of {listed(names, 2)} is unchecked ({why})"
+        yield f"Escalation through the host access of {listed(names, 2)} was not checked ({why})"
 
 
 def _assumed_tokens(inspection: Inspection) -> list[str]:
