@@ -16,7 +16,7 @@ HOW_TO_CORRECT = """\
 #   steps          Each step is called by the previous one, unless callers names another.
 #   inferred       Steps guessed from the manifests. Remove a name here to confirm it, or from steps to drop it.
 #   assumed: true  serviceTime and servers are placeholders. Set your own and remove this line.
-# All fields: docs/scenario.md."""
+# All fields: docs/reference/documents.md."""
 REQUEST_FIELDS = ("populations", "paths", "stations")
 MAX_FLOW_WIDTH = 100  # longer lists and mappings are written in block style
 _PLAIN = re.compile(r"[A-Za-z][\w./-]*|\d+(\.\d+)?m?s", re.ASCII)

@@ -6,8 +6,7 @@ import numpy as np
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.result import Result
-from gxsim.kube.kubelet.empty_dirs import data_directories, empty_dirs
-from gxsim.kube.kubelet.host_paths import host_paths
+from gxsim.kube.kubelet.empty_dirs import data_directories, empty_dirs, host_paths
 from gxsim.kube.state import workload_of
 from gxsim.kube.state.lost_disks import DIRECTORY_LOST
 from gxsim.report.common.unknown import why_data_is_unknown

@@ -17,7 +17,7 @@ HOW_TO_CORRECT = """\
 #   label: inferred  Found in the manifests, so the workload is only at risk. Remove the label to confirm it.
 #   kind: none       Marks a wrong dependency. A deleted entry would be inferred again.
 #   to: nothing      The workload has no dependencies other than those listed.
-# Other kinds: answer, start, ready, alive, degrades, asynchronous, telemetry (docs/dependencies.md)."""
+# Other kinds: answer, start, ready, alive, degrades, asynchronous, telemetry (docs/concepts/dependencies.md)."""
 
 
 def model_lines(answer: GraphAnswer) -> Iterator[str]:
