@@ -1,4 +1,4 @@
-"""Paths to cluster-admin by the table of docs/concepts/network-policies.md, on plain objects: what is held grows until nothing is added.
+"""Reference search for paths to cluster-admin, on plain objects: credentials are added until none is new.
 
 For manifests whose workloads each have one pod, on the node that their ``nodeName`` says.
 """

@@ -3,6 +3,7 @@
 import textwrap
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
 
 from gxsim.analysis.core.external_controllers import OPERATOR_REASON
 from gxsim.analysis.core.input_summary import Beginning
@@ -146,7 +147,9 @@ def _uncertainties(beginning: Beginning, about: Collection[str]) -> Iterator[str
 def input_grid(beginning: Beginning) -> Grid:
     """Tabulate everything that was skipped, assumed or already broken in the input."""
     rows = [row(*cells) for cells in (*_initial_state_rows(beginning), *_note_rows(beginning.notes))]
-    return _notes_grid(rows)
+    kinds = list(dict.fromkeys(kind for note in beginning.notes for kind in note.missing))
+    hint = f"{missing_kinds_caveat(kinds, len(kinds))} {export_hint(beginning, kinds)}" if kinds else ""
+    return replace(_notes_grid(rows), note=hint)
 
 
 def notes_grid(notes: Sequence[Note]) -> Grid:
@@ -194,8 +197,6 @@ def _initial_state_rows(beginning: Beginning) -> Iterator[tuple[str, str, str]]:
             yield "Already down", listed(names, len(names)), detail
     yield from (("Denied", "connection", need.why) for need in beginning.refused_needs)
     yield from (("Split data", databases.service, databases.sentences) for databases in beginning.separate_databases)
-    if kinds := list(dict.fromkeys(kind for note in beginning.notes for kind in note.missing)):
-        yield "Missing", listed(kinds, len(kinds)), export_hint(beginning, kinds)
     unknown, workloads = beginning.unknown_needs
     if unknown:
         yield "Unknown", f"dependencies of {unknown} of {counted(workloads, 'workload')}", "see gxsim graph"
